@@ -2,15 +2,21 @@
 
 #include <algorithm>
 
+#include "storage/keyspace/keyspace.h"
 #include "storage/log/backlog.h"
 #include "storage/log/log.h"
 
 namespace skein::node {
 
 MemoryAccount MemoryAccount::Of(const storage::Shard& shard) {
-  const storage::Shard::Memory memory = shard.memory();
-  MemoryAccount account{.data = memory.live,
-                        .snapshot_buffer = memory.snapshot_buffer,
+  MemoryAccount account = WithoutData(shard);
+  account.data = shard.keyspace().live_bytes();
+  return account;
+}
+
+MemoryAccount MemoryAccount::WithoutData(const storage::Shard& shard) {
+  const storage::Shard::Memory memory = shard.transient_memory();
+  MemoryAccount account{.snapshot_buffer = memory.snapshot_buffer,
                         .snapshot_retained = memory.snapshot_retained,
                         .largest_retained = memory.largest_retained,
                         .lazy_free = memory.lazy_free};

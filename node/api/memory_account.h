@@ -11,6 +11,8 @@ namespace skein::node {
 struct MemoryAccount {
   // With the shard's lock.
   static MemoryAccount Of(const storage::Shard& shard);
+  // The same without `data`. See Shard::transient_memory.
+  static MemoryAccount WithoutData(const storage::Shard& shard);
   // What each of aof_buffer, snapshot_retained and lazy_free may take beyond maxmemory before writes wait.
   static uint64_t TransientLimit(uint64_t maxmemory) {
     return maxmemory == 0 ? 0 : (uint64_t{8} << 20) + maxmemory / 128;

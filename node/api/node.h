@@ -77,7 +77,10 @@ struct LoopStats {
   // Shard locks: how often this loop took one, for how long (a sample, scaled up), how often it had to spin, and how
   // often it gave up and did other work first.
   uint64_t lock_holds = 0, lock_hold_nanos = 0, lock_spins = 0, lock_waits = 0;
-  uint64_t lock_time_nanos = 0;  // with at least one of them; likewise a sample
+  uint64_t lock_time_nanos = 0;                                  // with at least one of them; likewise a sample
+  uint64_t slot_spins = 0, slot_waits = 0;                       // the same for slot locks
+  uint64_t slot_lock_commands = 0, exclusive_lock_commands = 0;  // A transaction or script counts as one.
+  uint64_t parallel_applied_records = 0;
   uint64_t script_restarts = 0;
   uint64_t subscribers_overrun = 0;  // disconnected, because a message for them was dropped
   uint64_t clients_moved = 0;        // to other loops

@@ -18,7 +18,7 @@ double StaleFraction(const storage::Database& database) {
     ++seen;
     stale += entry.expire_at() < now ? 1 : 0;
   });
-  return stale / seen;
+  return seen == 0 ? 0 : stale / seen;
 }
 
 }  // namespace

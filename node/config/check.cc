@@ -293,8 +293,9 @@ uint32_t LoopCount(const Config& c) {
 uint32_t ShardCount(const Config& c) {
   if (!Sharded(c)) return 1;
   if (c.storage_shards != 0) return c.storage_shards;
-  // Each storage shard syncs its own log.
-  return EffectiveCommit(c) == WriteCommit::kDisk ? 1 : LoopCount(c);
+  // Each storage shard writes and syncs its own log.
+  constexpr uint32_t kMostDefaultShards = 4;
+  return EffectiveCommit(c) == WriteCommit::kDisk ? 1 : std::min(LoopCount(c), kMostDefaultShards);
 }
 
 uint16_t BusPort(const Config& c) {

@@ -86,6 +86,7 @@ struct Config {
   uint32_t clients_per_loop = 64;
   uint32_t client_loops = 0;  // 0: one per available CPU, at least 1, at most 8
   bool io_uring = true;
+  bool slot_locks = true;
   uint32_t storage_shards = 0;  // 0: see ShardCount
   uint32_t databases = 16, cluster_databases = 1;
   std::string dir = ".";

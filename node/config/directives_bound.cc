@@ -124,12 +124,15 @@ void AddData(std::vector<Directive>* rows) {
                   "Number of clients that a lightly loaded loop takes before the next loop gets any, which saves CPU "
                   "time. A saturated loop passes clients to the others. 1 spreads clients evenly, so that a slow "
                   "command delays fewer of them."),
+          Bool("slot-locks", &Config::slot_locks, 0,
+               "Let several loops run commands in one storage shard at the same time, each locking only the slots of "
+               "its keys. With no, every command locks its whole storage shard."),
           Bool("io-uring", &Config::io_uring, kImmutable,
                "Batch the socket reads and writes of several clients with io_uring, if the kernel supports it."),
-          Integer(
-              "storage-shards", &Config::storage_shards, 0, 256, kImmutable,
-              "Number of partitions of a new data set, each with its own tables and log; 0: one per loop, or one in "
-              "all if every write is synced. Existing data keeps its number, and a replica adopts its primary's."),
+          Integer("storage-shards", &Config::storage_shards, 0, 256, kImmutable,
+                  "Number of partitions of a new data set, each with its own tables and log; 0: one per loop but at "
+                  "most 4, or only one if every write is synced. Existing data keeps its number, and a replica adopts "
+                  "its primary's."),
           Integer("databases", &Config::databases, 1, 1024, kImmutable,
                   "Number of databases on a standalone node or in an unsharded cluster."),
           Integer("cluster-databases", &Config::cluster_databases, 1, 1024, kImmutable,

@@ -20,6 +20,85 @@ bool NeedsOnlyReplies(const ClientSession& s) {
 
 }  // namespace
 
+class CommandRun::ExclusiveSteps {
+ public:
+  explicit ExclusiveSteps(CommandRun* run) : run_(*run), allowance_(&run->memory_) {}
+
+  // Returns the shard for command `i`, or null if the run ends before it.
+  storage::Shard* Begin(ShardHost& host, const CommandBatch& /*batch*/, size_t /*i*/, bool write) {
+    const bool admitted =
+        run_.locks_.Holds(host) && (!write || (run_.executor_.TakesWrite(host) && allowance_.BeforeWrite(host)));
+    return admitted ? host.shard() : nullptr;
+  }
+  // Returns whether the command has unblocked clients, which are answered before the next command.
+  bool End(ShardHost& host, const Prepared& p, storage::Lsn end, bool write, LogPoint* point) {
+    run_.executor_.FindPoint(host, run_.executor_.SlotOfPoint(p.spec(), p.slot, p.multiple_keys), end, write, point);
+    if (write) allowance_.AfterWrite(host);
+    if (!host.state().blocked.any_ready()) [[likely]]
+      return false;
+    run_.blocking_.Serve(host);
+    return true;
+  }
+  // Follows the command's messages. Returns whether the run may continue.
+  static bool Release(const Prepared& /*p*/, const Prepared& /*next*/, storage::Lsn /*end*/) { return true; }
+  void Finish(const CommandBatch& /*batch*/, size_t /*begin*/, size_t /*end*/) {}
+
+ private:
+  CommandRun& run_;
+  MemoryLimit::RunAllowance allowance_;
+};
+
+class CommandRun::SharedSteps {
+ public:
+  explicit SharedSteps(CommandRun* run) : run_(*run), shared_(run->locks_.shared()), executor_(run->executor_) {}
+
+  storage::Shard* Begin(ShardHost& host, const CommandBatch& batch, size_t i, bool write) {
+    constexpr size_t kAhead = 3;
+    const Prepared& p = batch.commands[i];
+    if (i + kAhead < batch.size) shared_.slots().Prefetch(batch.commands[i + kAhead].slot % storage::kSlots);
+    lane_ = p.info->keeps_to_keys ? shared_.TryEnter(host) : nullptr;
+    if (lane_ == nullptr || !executor_.AdmitsRun(*lane_) || (write && !executor_.TakesWrite(*lane_, p.slot)))
+      return nullptr;
+    const bool locked = !p.multiple_keys && !run_.locks_.waiting() && !host.IsObserved(p.slot, p.key->bytes) &&
+                        shared_.slots().TryLock(p.slot);
+    return locked || LockAll(host, p, batch.argv(i)) ? &lane_->view() : nullptr;
+  }
+  bool End(ShardHost& host, const Prepared& /*p*/, storage::Lsn end, bool write, LogPoint* point) {
+    *point = {.shard = host.index, .write = write, .wrote = end, .read_only = !write};
+    any_log_ |= host.log() != nullptr;
+    if (write) executor_.AfterWrite(*lane_);
+    return false;
+  }
+  bool Release(const Prepared& p, const Prepared& next, storage::Lsn end) {
+    shared_.EndCommand(end != 0, next.slot == p.slot && !p.multiple_keys);
+    return !run_.locks_.contended();
+  }
+  // The records have their LSNs only now. A reply may also wait for later records of its slot, which is harmless.
+  void Finish(const CommandBatch& batch, size_t begin, size_t end) {
+    shared_.ReleaseSlots();
+    for (size_t i = begin; any_log_ && i < end; ++i) {
+      const Prepared& p = batch.commands[i];
+      ShardHost& host = run_.locks_.shards().at(p.shard);
+      LogPoint& point = run_.results_[i].point;
+      executor_.FindPoint(host, executor_.SlotOfPoint(p.spec(), p.slot, p.multiple_keys),
+                          point.wrote != 0 ? shared_.lane(host)->end() : 0, point.write, &point);
+    }
+  }
+
+ private:
+  [[gnu::noinline]] bool LockAll(ShardHost& host, const Prepared& p, Args argv) {
+    run_.keys_.Clear();
+    run_.keys_.Add(p, argv);
+    return run_.keys_.LockSlots(host) == KeyLocks::Result::kLocked;
+  }
+
+  CommandRun& run_;
+  SharedLocks& shared_;
+  Executor& executor_;
+  ShardLane* lane_ = nullptr;  // of the current command
+  bool any_log_ = false;
+};
+
 CommandRun::Span CommandRun::Plan(const ClientSession& s, const CommandBatch& batch, size_t from) const {
   const WriteGate& gate = home_.gate();
   if (!NeedsOnlyReplies(s) || !gate.Open() || !gate.routing->ServesDatabase(s.st.db)) return {batch.size, batch.size};
@@ -41,32 +120,16 @@ CommandRun::Span CommandRun::Plan(const ClientSession& s, const CommandBatch& ba
   return {batch.size, batch.size};
 }
 
-size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end) {
-  if (s.st.account->outdated() || s.unsent_bytes() > SessionLimits::kMinOutputMark || !executor_.AdmitsRun())
-    return begin;
-  if (s.LacksLinkLease()) [[unlikely]]
-    return begin;
-  const size_t reply_begin = s.out.size();
-  ReplyBudget budget = limits_.Budget(s.caller(), s.unsent_bytes());
-  s.executing = true;
-  end = ExecuteLocked(s, batch, begin, end, &budget);
-  blocking_.SendAnswers();
-  if (end == batch.size || locks_.contended()) locks_.UnlockAll();
-  Record(s, batch, begin, end, reply_begin);
-  s.executing = false;
-  s.TakePushes();
-  return end;
-}
-
-[[gnu::flatten]] size_t CommandRun::ExecuteLocked(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end,
-                                                  ReplyBudget* budget) {
+template <typename Steps>
+size_t CommandRun::ExecuteLocked(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end,
+                                 ReplyBudget* budget) {
   ReplyWriter reply(&s.out, s.st.resp);
   Call call = executor_.CallOf(batch.commands[begin].spec(), {}, &reply, s.caller());
   call.references = s.tls == nullptr ? &s.references : nullptr;
   // The budget does not know of the run's earlier replies.
   const size_t output_end = s.out.size() + ReplyLimit::kStep;
   const std::span<ShardHost* const> hosts = locks_.shards().hosts();
-  MemoryLimit::RunAllowance allowance(&memory_);
+  Steps steps(this);
   loop_.FreshenClock();
   uint64_t started = loop_.latest_cycles();
   size_t i = begin, group_begin = begin;
@@ -81,19 +144,17 @@ size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t b
     if (i + 1 < batch.size) batch.paths[i + 1].Prefetch();
     ShardHost& host = *hosts[p.shard];
     const bool write = (p.spec().flags & (kFlagWrite | kFlagMayReplicate)) != 0;
-    if (!locks_.Holds(host) || (write && !(executor_.TakesWrite(host) && allowance.BeforeWrite(host)))) break;
+    call.shard = steps.Begin(host, batch, i, write);
+    if (call.shard == nullptr) break;
     reply = ReplyWriter(&s.out, s.st.resp, budget);
     call.spec = &p.spec();
     call.argv = batch.argv(i);
     call.first_key = &*p.key;
     call.further_keys = p.further_keys;
     Result& result = results_[i++];
-    executor_.RunAdmitted(call, host, p.multiple_keys, write, &result.point);
-    if (write) allowance.AfterWrite(host);
-    // The clients that it has unblocked are answered before the next command.
-    const bool last = host.state().blocked.any_ready() || reply.overflowed();
+    const storage::Lsn record_end = executor_.RunAdmitted(call, write);
+    const bool last = steps.End(host, p, record_end, write, &result.point) || reply.overflowed();
     if (last) [[unlikely]] {
-      blocking_.Serve(host);
       s.last_spec = call.spec;
       limits_.Settle(s, *budget, reply);
     }
@@ -101,14 +162,34 @@ size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t b
       outbox_.Commit();
     result.reply_end = s.out.size();
     result.cycles = 0;
-    if (last || i == end) break;
+    if (last || i == end || !steps.Release(p, batch.commands[i], record_end)) break;
     if (i - group_begin == CommandBatch::kTimedGroup || !p.info->cheap || !batch.commands[i].info->cheap) {
       end_group();
       if (locks_.contended()) break;
     }
   }
+  steps.Finish(batch, begin, i);
   if (group_begin != i) end_group();
   return i;
+}
+
+size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end) {
+  if (s.st.account->outdated() || s.unsent_bytes() > SessionLimits::kMinOutputMark || !executor_.AdmitsRun())
+    return begin;
+  if (s.LacksLinkLease()) [[unlikely]]
+    return begin;
+  const size_t reply_begin = s.out.size();
+  ReplyBudget budget = limits_.Budget(s.caller(), s.unsent_bytes());
+  s.executing = true;
+  end = locks_.shared().active() ? ExecuteLocked<SharedSteps>(s, batch, begin, end, &budget)
+                                 : ExecuteLocked<ExclusiveSteps>(s, batch, begin, end, &budget);
+  executor_.CountLocked(end - begin);
+  blocking_.SendAnswers();
+  if (end == batch.size || locks_.contended()) locks_.UnlockAll();
+  Record(s, batch, begin, end, reply_begin);
+  s.executing = false;
+  s.TakePushes();
+  return end;
 }
 
 void CommandRun::Record(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end, size_t reply_begin) {

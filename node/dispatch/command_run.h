@@ -12,6 +12,7 @@
 
 #include "node/dispatch/batch.h"
 #include "node/dispatch/blocking.h"
+#include "node/dispatch/key_locks.h"
 #include "node/net/session_limits.h"
 #include "node/replies/commit_queue.h"
 #include "node/shards/executor.h"
@@ -21,7 +22,8 @@ namespace skein::node {
 class CommandRun {
  public:
   CommandRun(EventLoop* loop, MessageOutbox* outbox, ShardLocks* locks, HomeShards* home, MemoryLimit* memory,
-             CommandMeter* meter, Executor* executor, SessionLimits* limits, CommitQueue* commits, Blocking* blocking)
+             CommandMeter* meter, Executor* executor, SessionLimits* limits, CommitQueue* commits, Blocking* blocking,
+             KeyLocks* keys)
       : loop_(*loop),
         outbox_(*outbox),
         locks_(*locks),
@@ -31,7 +33,8 @@ class CommandRun {
         executor_(*executor),
         limits_(*limits),
         commits_(*commits),
-        blocking_(*blocking) {}
+        blocking_(*blocking),
+        keys_(*keys) {}
 
   struct Span {
     size_t begin, end;
@@ -39,7 +42,8 @@ class CommandRun {
   // Returns the first run at or after `from`, or an empty span at the end of the batch. Executing the commands before
   // the run can invalidate the result. Needs no lock.
   Span Plan(const ClientSession& s, const CommandBatch& batch, size_t from) const;
-  // Executes the commands [begin, end) of a plan with the locks that the loop holds, and returns where it has stopped.
+  // Executes the commands [begin, end) of a plan and returns where it has stopped. It uses the exclusive locks that the
+  // loop holds, or in shared mode locks the slots of each command in turn.
   // It releases the locks at the end of the batch, or if another loop has asked for them.
   size_t Execute(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end);
 
@@ -50,7 +54,13 @@ class CommandRun {
     uint64_t cycles = 0;  // duration of the timed group that ends with this command, or 0
   };
 
-  size_t ExecuteLocked(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end, ReplyBudget* budget);
+  // These two admit and lock each command in one of the modes.
+  class ExclusiveSteps;
+  class SharedSteps;
+
+  template <typename Steps>
+  [[gnu::flatten]] size_t ExecuteLocked(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end,
+                                        ReplyBudget* budget);
   // The first reply starts at `reply_begin`.
   void Record(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end, size_t reply_begin);
 
@@ -64,6 +74,7 @@ class CommandRun {
   SessionLimits& limits_;
   CommitQueue& commits_;
   Blocking& blocking_;
+  KeyLocks& keys_;
   std::array<Result, CommandBatch::kMaxCommands> results_;
 };
 

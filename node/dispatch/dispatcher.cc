@@ -43,13 +43,14 @@ Dispatcher::Dispatcher(const Parts& parts)
       acl_(parts.loop->loops().acl()),
       locks_(*parts.locks),
       shards_(parts.locks->shards()),
+      keys_(parts.loop, parts.locks, parts.executor),
       responder_(parts.loop, parts.connections, parts.commits, parts.publisher, parts.outbox, parts.meter,
                  parts.scripts),
       transactions_(parts.loop, &responder_, parts.locks, parts.home, parts.executor, parts.memory, parts.meter,
-                    parts.commits, parts.blocking, parts.scripts),
+                    parts.commits, parts.blocking, parts.scripts, &keys_),
       batch_(std::make_unique<CommandBatch>()),
       run_(parts.loop, parts.outbox, parts.locks, parts.home, parts.memory, parts.meter, parts.executor,
-           &parts.connections->limits(), parts.commits, parts.blocking),
+           &parts.connections->limits(), parts.commits, parts.blocking, &keys_),
       prefetch_(parts.locks) {}
 
 Dispatcher::~Dispatcher() = default;
@@ -248,10 +249,50 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
   const absl::Cleanup ended = [this] { locks_.set_batch_size(0); };
   parts_.memory->BeforeBatch(batch.size);
   const bool fields = prefetch_.FetchKeys(batch, s.st.db);
-  CommandRun::Span run = run_.Plan(s, batch, 0);
-  LockShardsOf(batch.range(0, batch.size));
-  if (fields) prefetch_.FetchFields(batch, s.st.db);
-  for (size_t next = 0; next < batch.size;) {
+  if (!locks_.shared().enabled()) return ExecuteExclusive(s, limits, size, 0, fields);
+  if (fields) prefetch_.FetchFields(batch, s.st.db, /*shared=*/true);
+  size_t next = 0;
+  if (const std::optional<size_t> done = ExecuteShared(s, limits, size, &next)) return done;
+  return next < batch.size ? ExecuteExclusive(s, limits, size, next, /*fields=*/false) : std::nullopt;
+}
+
+std::optional<size_t> Dispatcher::ExecuteShared(ClientSession& s, const RespLimits& limits, size_t size, size_t* next) {
+  // Changing the mode for every command costs more than one exclusive hold for the rest of the batch.
+  constexpr uint64_t kMostExclusive = 3;
+  const CommandBatch& batch = *batch_;
+  SharedLocks& shared = locks_.shared();
+  const uint64_t& exclusive = parts_.loop->stats().exclusive_lock_commands;
+  size_t singly = 1;  // It doubles, so that a batch in which no run is admitted is not planned again for each command.
+  for (const uint64_t before = exclusive;
+       *next < batch.size && exclusive - before < kMostExclusive && shared.enabled();) {
+    const CommandRun::Span run = run_.Plan(s, batch, *next);
+    size_t end = run.begin;
+    if (run.begin == *next) {
+      bool must_wait = false;
+      for (size_t from = SIZE_MAX; *next != from && *next != run.end;) {
+        if (shared.Enter(shards_.at(batch.commands[*next].shard), &must_wait) == nullptr) break;
+        from = std::exchange(*next, run_.Execute(s, batch, *next, run.end));
+        if (s.closing || s.st.close_now) return size;
+      }
+      if (*next == run.end) continue;
+      end = std::min(run.end, *next + std::exchange(singly, 2 * singly));
+      singly = std::min(singly, batch.size);
+    }
+    if (const std::optional<size_t> done = ExecuteEach(s, limits, size, std::exchange(*next, end), end)) return done;
+  }
+  return std::nullopt;
+}
+
+std::optional<size_t> Dispatcher::ExecuteExclusive(ClientSession& s, const RespLimits& limits, size_t size, size_t next,
+                                                   bool fields) {
+  const CommandBatch& batch = *batch_;
+  CommandRun::Span run{};
+  if (next == 0) {
+    run = run_.Plan(s, batch, 0);
+    LockShardsOf(batch.range(0, batch.size));
+    if (fields) prefetch_.FetchFields(batch, s.st.db, /*shared=*/false);
+  }
+  while (next < batch.size) {
     if (next != 0) run = run_.Plan(s, batch, next);
     const bool in_run = run.begin == next;
     for (size_t before = SIZE_MAX; in_run && next != before && next != run.end;) {
@@ -304,6 +345,7 @@ std::optional<size_t> Dispatcher::ExecuteEach(ClientSession& s, const RespLimits
     const uint64_t began = meter.Begin();
     const uint32_t db = s.st.db;
     const Outcome outcome = Execute(s, p, batch.argv(i));
+    if (locks_.shared().active()) locks_.shared().ReleaseSlots();
     if (!cheap) start = TrackContinuation(s, outcome, start);
     // The slots of the following commands depend on the database.
     if (s.st.db != db && storage::IsWhole(s.st.db | db)) [[unlikely]]

@@ -88,6 +88,10 @@ class Dispatcher final : public ConnectionHandler {
   void LockShardsOf(std::span<const Prepared> commands);
   // Returns the number of input bytes consumed if the session must stop, or nullopt to continue with the next batch.
   std::optional<size_t> ExecuteBatch(ClientSession& s, const RespLimits& limits, size_t size);
+  // These execute the batch from `next` on. The first stops early if several commands have needed exclusive locks.
+  std::optional<size_t> ExecuteShared(ClientSession& s, const RespLimits& limits, size_t size, size_t* next);
+  std::optional<size_t> ExecuteExclusive(ClientSession& s, const RespLimits& limits, size_t size, size_t next,
+                                         bool fields);
   // Like ExecuteBatch, but runs only the commands [begin, end), and makes all checks for each of them.
   std::optional<size_t> ExecuteEach(ClientSession& s, const RespLimits& limits, size_t size, size_t begin, size_t end);
   std::optional<size_t> ExecuteSentinelBatch(ClientSession& s, size_t size);
@@ -106,6 +110,10 @@ class Dispatcher final : public ConnectionHandler {
   // Replies with an error, which also aborts an open transaction or makes its EXEC fail.
   void Reject(ClientSession& s, Prepared& p, Responder::Write write);
   Outcome ExecuteOnShard(ClientSession& s, Prepared& p, Args argv);
+  // Returns nullopt if the command needs the exclusive lock.
+  std::optional<Outcome> ExecuteOnSlots(ClientSession& s, Prepared& p, Args argv, ShardHost& host);
+  // Returns nullopt if the command has to block, which it cannot do under slot locks.
+  std::optional<Outcome> RunOnShard(ClientSession& s, Prepared& p, Args argv, ShardHost& host);
   Outcome ExecuteOnSession(ClientSession& s, Prepared& p, Args argv);
   // Executes a script, or a command that runs on all storage shards.
   Outcome ExecuteUnit(ClientSession& s, Prepared& p, Args argv);
@@ -115,6 +123,7 @@ class Dispatcher final : public ConnectionHandler {
   AccessControl& acl_;
   ShardLocks& locks_;
   ShardSet& shards_;
+  KeyLocks keys_;
   Responder responder_;
   Transactions transactions_;
   std::unique_ptr<CommandBatch> batch_;

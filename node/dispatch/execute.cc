@@ -1,10 +1,13 @@
 // Single commands: which locks each needs, and how it runs.
 #include <string>
+#include <tuple>
+#include <utility>
 
 #include "absl/cleanup/cleanup.h"
 #include "glog/logging.h"
 #include "node/api/allocation_check.h"
 #include "node/api/refusals.h"
+#include "node/config/keyspace_events.h"
 #include "node/dispatch/dispatcher.h"
 #include "storage/base/copy_once.h"
 
@@ -118,8 +121,35 @@ void Dispatcher::Reject(ClientSession& s, Prepared& p, Responder::Write write) {
 Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
   if (responder_.Paused(p.spec().flags)) return responder_.Park(s, Park::kPause);
   ShardHost& host = shards_.at(p.shard);
+  // A cheap command costs less than giving up the exclusive lock of the one before it.
+  if (locks_.shared().enabled() && p.info->keeps_to_keys && p.key_index >= 0 &&
+      !(p.info->cheap && locks_.Holds(host) && !locks_.contended())) {
+    if (const std::optional<Outcome> outcome = ExecuteOnSlots(s, p, argv, host)) return *outcome;
+  }
   if (!locks_.SwitchTo(host)) [[unlikely]]
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, host.lock().busy());
+  return *RunOnShard(s, p, argv, host);
+}
+
+std::optional<Outcome> Dispatcher::ExecuteOnSlots(ClientSession& s, Prepared& p, Args argv, ShardHost& host) {
+  // A command that has to block runs a second time, which must not show.
+  if (p.info->waits &&
+      (parts_.meter->has_monitors() || (parts_.loop->config().notify_keyspace_events & kKeyMisses) != 0 ||
+       parts_.loop->config().cluster_slot_stats_enabled))
+    return std::nullopt;
+  keys_.Clear();
+  keys_.Add(p, argv);
+  const KeyLocks::Result locked = keys_.Lock(host, s.st.db, p.spec().flags, p.end - p.begin);
+  if (locked == KeyLocks::Result::kNeedsExclusive) return std::nullopt;
+  if (locked == KeyLocks::Result::kMustWait) return responder_.Park(s, Park::kProgress);
+  LoopStats& stats = parts_.loop->stats();
+  const std::pair lookups(stats.keyspace_hits, stats.keyspace_misses);
+  const std::optional<Outcome> outcome = RunOnShard(s, p, argv, host);
+  if (!outcome.has_value()) std::tie(stats.keyspace_hits, stats.keyspace_misses) = lookups;
+  return outcome;
+}
+
+std::optional<Outcome> Dispatcher::RunOnShard(ClientSession& s, Prepared& p, Args argv, ShardHost& host) {
   if (s.LacksLinkLease()) [[unlikely]]
     return responder_.Park(s, Park::kForward);
   ShardWork work = p.Work(s.caller(), argv);
@@ -136,6 +166,7 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
         parts_.executor->Run(work, host, reply.writer(), waiting, may_refer ? &s.references : nullptr);
     if (done.how == WorkResult::kNoRoom) [[unlikely]]
       return responder_.Park(s, Park::kProgress);
+    if (done.how == WorkResult::kWaits && locks_.shared().active()) return std::nullopt;
     s.st.asking = false;
     parts_.loop->stats().handed_over += host.home != parts_.loop->index() ? 1 : 0;
     if (done.how == WorkResult::kWaits) [[unlikely]] {
@@ -143,7 +174,7 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
       reply.EndDeferred(p.info);
       return Outcome::kStop;
     }
-    parts_.blocking->Serve(host);
+    if (!locks_.shared().active()) parts_.blocking->Serve(host);
     reply.End(p.info, {&done.point, 1}, done.refusal);
   }
   parts_.blocking->SendAnswers();
@@ -162,10 +193,13 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   if (responder_.WaitsForPubSub(s, *p.info, argv)) return responder_.Park(s, Park::kProgress);
   // As in Redis, a node whose data is all held by a script answers next to nothing.
   const bool probes = shards_.any_held_long() && (spec.flags & kFlagAllowBusy) == 0 && !s.internal;
+  const auto shares_any = [this] {
+    return locks_.held().empty() && locks_.shared().enabled() && locks_.shared().TryEnterAny();
+  };
   if (p.info->locks == CommandLocks::kAll) {
     if (const ShardLock* const missing = locks_.TryLockAll(shards_.hosts()))
       return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->busy());
-  } else if ((p.info->locks == CommandLocks::kAny || probes) && locks_.TryLockAny() == nullptr) {
+  } else if ((p.info->locks == CommandLocks::kAny || probes) && !shares_any() && locks_.TryLockAny() == nullptr) {
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, shards_.AllBusy());
   }
   if (p.info->locks == CommandLocks::kNone) locks_.UnlockAll();
@@ -214,7 +248,9 @@ Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
     return busy != nullptr ? responder_.Reject(s, p, busy) : Outcome::kAgain;
   }
   ShardWork work = p.Work(s.caller(), argv);
-  if (p.info->script) work.judged_as = &JudgedAs(parts_.scripts->Inspect(spec, argv).flags);
+  const ScriptEngine::Traits traits =
+      p.info->script ? parts_.scripts->Inspect(spec, argv, s.st.db) : ScriptEngine::Traits{};
+  if (p.info->script) work.judged_as = &JudgedAs(traits.flags);
   if (responder_.Paused(work.judged_as->flags)) return responder_.Park(s, Park::kPause);
   if (responder_.WaitsForPubSub(s, *p.info, argv)) return responder_.Park(s, Park::kProgress);
   if (p.info->script && s.st.script_debug != ScriptDebug::kNo && spec.name[0] == 'e') {
@@ -223,7 +259,15 @@ Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
   }
 
   const absl::Cleanup unlock = [this] { locks_.UnlockCrossShard(); };
-  if (const ShardLock* const missing = locks_.TryLockAll(hosts, cross_shard))
+  auto locked = KeyLocks::Result::kNeedsExclusive;
+  if (traits.keeps_to_slots && !all && !cross_shard && locks_.shared().enabled()) {
+    keys_.Clear();
+    traits.keeps_to_keys ? keys_.Add(p, argv) : keys_.Add(p.slot, std::nullopt);
+    locked = keys_.Lock(*hosts.front(), s.st.db, traits.flags, p.end - p.begin, /*only_this_shard=*/true);
+    if (locked == KeyLocks::Result::kMustWait) return responder_.Park(s, Park::kProgress);
+  }
+  if (const ShardLock* const missing =
+          locked == KeyLocks::Result::kLocked ? nullptr : locks_.TryLockAll(hosts, cross_shard))
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->busy());
   if (s.LacksLinkLease()) [[unlikely]]
     return responder_.Park(s, Park::kForward);

@@ -9,6 +9,7 @@ namespace skein::node {
 
 bool KeyPrefetch::FetchKeys(CommandBatch& batch, uint32_t db) {
   const storage::EpochReader::Section section(&reader_);
+  const bool shared = locks_.shared().enabled();
   bool fields = false;
   for (size_t i = 0; i < batch.size; ++i) {
     const Prepared& p = batch.commands[i];
@@ -22,6 +23,7 @@ bool KeyPrefetch::FetchKeys(CommandBatch& batch, uint32_t db) {
     prefetcher_.Add(*database, *p.key, use, &batch.paths[i]);
     for (const storage::Key& key : p.further_keys) prefetcher_.Add(*database, key, use);
     host.PrefetchSlotEnd(p.slot, use.writes);
+    if (shared && (p.info->field != 0 || i < 3)) locks_.shared().slots().Prefetch(p.slot);
     fields |= p.info->field != 0;
   }
   prefetcher_.Run();
@@ -41,15 +43,19 @@ void KeyPrefetch::GuessKeys(std::span<const ConnectionHandler::Input> inputs) {
   prefetcher_.Run();
 }
 
-void KeyPrefetch::FetchFields(const CommandBatch& batch, uint32_t db) const {
+void KeyPrefetch::FetchFields(const CommandBatch& batch, uint32_t db, bool shared) const {
   absl::InlinedVector<storage::FieldHint, CommandBatch::kMaxCommands> hints;
   for (size_t i = 0; i < batch.size; ++i) {
     const Prepared& p = batch.commands[i];
-    if (p.kind != Prepared::Kind::kShard || p.info->field == 0 || !locks_.Holds(shards_.at(p.shard))) continue;
-    hints.push_back(
-        storage::PrefetchPiece(shards_.at(p.shard).shard()->keyspace(), db, *p.key, batch.argv(i)[p.info->field]));
+    if (p.kind != Prepared::Kind::kShard || p.info->field == 0) continue;
+    ShardHost& host = shards_.at(p.shard);
+    if (!(shared ? locks_.shared().TryEnter(host) != nullptr && locks_.shared().slots().Claim(p.slot)
+                 : locks_.Holds(host)))
+      continue;
+    hints.push_back(storage::PrefetchPiece(host.shared_shard().keyspace(), db, *p.key, batch.argv(i)[p.info->field]));
   }
   for (const storage::FieldHint& hint : hints) storage::PrefetchField(hint);
+  if (shared) locks_.shared().slots().Release();
 }
 
 }  // namespace skein::node

@@ -15,18 +15,19 @@ namespace skein::node {
 
 class KeyPrefetch {
  public:
-  explicit KeyPrefetch(const ShardLocks* locks) : locks_(*locks), shards_(locks->shards()) {}
+  explicit KeyPrefetch(ShardLocks* locks) : locks_(*locks), shards_(locks->shards()) {}
 
   // These two need no lock. FetchKeys returns whether FetchFields has anything to do.
   bool FetchKeys(CommandBatch& batch, uint32_t db);
   // For the first commands of several sessions, which have not been parsed yet.
   void GuessKeys(std::span<const ConnectionHandler::Input> inputs);
-  // The fields of hashes and the members of sets, in the shards whose locks the loop holds.
-  void FetchFields(const CommandBatch& batch, uint32_t db) const;
+  // The fields of hashes and the members of sets, in the shards whose locks the loop holds. If `shared`, it briefly
+  // locks the slots that are free instead.
+  void FetchFields(const CommandBatch& batch, uint32_t db, bool shared) const;
 
  private:
   storage::EpochReader reader_;
-  const ShardLocks& locks_;
+  ShardLocks& locks_;
   const ShardSet& shards_;
   storage::Prefetcher prefetcher_;
 };

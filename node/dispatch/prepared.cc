@@ -49,7 +49,7 @@ void Prepare(Args argv, CommandInfo* info, bool authenticated, uint32_t db, cons
     p->slot = storage::SlotIn(db, 0);  // without valid keys the command itself finds the error, on any shard
   }
   p->kind = Kind::kShard;
-  p->shard = shards == 1 ? 0 : p->slot % shards;
+  p->shard = (shards & (shards - 1)) == 0 ? p->slot & (shards - 1) : p->slot % shards;  // A division is slow.
   if (p->key_index < 0) return;
   p->routed = true;
   p->key.emplace(argv[p->key_index], p->slot);

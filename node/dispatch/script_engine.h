@@ -13,11 +13,13 @@ namespace skein::node {
 class ScriptEngine {
  public:
   struct Traits {
-    uint32_t flags;  // CommandFlag bits, derived from the flags of the script or function
-    bool may_cross;  // it may use other storage shards than that of its keys
+    uint32_t flags;               // CommandFlag bits, derived from the flags of the script or function
+    bool may_cross;               // it may use other storage shards than that of its keys
+    bool keeps_to_slots = false;  // it can run under the slot locks of its keys
+    bool keeps_to_keys = false;   // it uses no other key of those slots either
   };
   // For EVAL, FCALL and their variants. May compile the script, so it must not be called while one is running.
-  virtual Traits Inspect(const CommandSpec& spec, Args argv) = 0;
+  virtual Traits Inspect(const CommandSpec& spec, Args argv, uint32_t db) = 0;
   // Returns a value other than kNo if the last script was aborted before its first write and must run again.
   virtual ScriptRetry TakeRetry() = 0;
   // The BUSY error, if the script that this loop is running has passed busy-reply-threshold. Else null.

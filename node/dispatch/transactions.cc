@@ -44,7 +44,7 @@ bool Watches(const ClientSession& s) { return s.transaction != nullptr && s.tran
 
 Transactions::Transactions(EventLoop* loop, Responder* responder, ShardLocks* locks, HomeShards* home,
                            Executor* executor, MemoryLimit* memory, CommandMeter* meter, CommitQueue* commits,
-                           Blocking* blocking, ScriptEngine* scripts)
+                           Blocking* blocking, ScriptEngine* scripts, KeyLocks* keys)
     : loop_(loop),
       responder_(responder),
       locks_(locks),
@@ -55,7 +55,8 @@ Transactions::Transactions(EventLoop* loop, Responder* responder, ShardLocks* lo
       meter_(meter),
       commits_(commits),
       blocking_(blocking),
-      scripts_(scripts) {}
+      scripts_(scripts),
+      keys_(keys) {}
 
 Transaction& Transactions::Of(ClientSession& s) {
   if (s.transaction == nullptr) s.transaction = spare_ != nullptr ? std::move(spare_) : std::make_unique<Transaction>();
@@ -68,11 +69,7 @@ void Transactions::Discard(ClientSession& s) {
   if (s.transaction == nullptr) return;
   watchers_ -= Watches(s) ? 1 : 0;
   std::unique_ptr<Transaction> ended = std::move(s.transaction);
-  for (const uint16_t slot : ended->watched_slots) {
-    const auto forget = [id = ended->watch_id](ShardHost& host) { host.state().watched.Forget(id); };
-    ShardHost& host = shards_.OfSlot(slot);
-    locks_->Holds(host) ? forget(host) : locks_->WithShard(host, forget);
-  }
+  for (const uint16_t slot : ended->watched_slots) shards_.OfSlot(slot).watched().Forget(ended->watch_id);
   constexpr size_t kMostKept = size_t{16} << 10;
   if (ended->queued.bytes() > kMostKept) return;
   ended->queued.Clear();
@@ -130,10 +127,18 @@ Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
                               "ERR the watched keys have grown past client-query-buffer-limit: UNWATCH them first");
   }
   ShardHost& host = shards_.OfSlot(slot);
-  if (!locks_->SwitchTo(host)) return responder_->ParkUnlessBusy(s, p, Park::kProgress, host.lock().busy());
-  if (executor_->Lags(host)) return responder_->Park(s, Park::kProgress);
+  auto locked = KeyLocks::Result::kNeedsExclusive;
+  if (locks_->shared().enabled()) {
+    keys_->Clear();
+    keys_->Add(*p.info, argv, slot);
+    locked = keys_->Lock(host, s.st.db, /*flags=*/0, p.end - p.begin);
+    if (locked == KeyLocks::Result::kMustWait) return responder_->Park(s, Park::kProgress);
+  }
+  if (locked != KeyLocks::Result::kLocked && !locks_->SwitchTo(host))
+    return responder_->ParkUnlessBusy(s, p, Park::kProgress, host.lock().busy());
 
   const ShardWork work{&p.spec(), &JudgedAs(0), s.caller(), argv, nullptr, slot, keys.size() > 1};
+  if (executor_->Lags(host) || host.shared_state().holds.Holds(work)) return responder_->Park(s, Park::kProgress);
   Responder::Reply reply(responder_, s, work.caller);
   s.st.asking = false;
   const RefusalKind refusal = executor_->CheckServes(work, host, reply.writer());
@@ -146,10 +151,11 @@ Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
     const auto same_shard = [&](uint16_t other) { return &shards_.OfSlot(other) == &host; };
     if (std::ranges::none_of(t.watched_slots, same_shard)) t.watched_slots.push_back(slot);
     meter_->Show(p.spec(), work.caller, argv);
-    host.shard()->Begin(loop_->now_unix_ms(), /*admitted=*/false);
-    for (const std::string_view key : keys)
-      t.CountWatch(host.state().watched.Watch(t.watch_id, host.shard(), s.st.db, key));
-    executor_->PointOf(host, storage::kNoSlot, host.shard()->End(), /*write=*/false);
+    storage::Shard* const shard = locks_->ShardOf(host);
+    shard->Begin(loop_->now_unix_ms(), /*admitted=*/false);
+    for (const std::string_view key : keys) t.CountWatch(host.watched().Watch(t.watch_id, shard, s.st.db, key));
+    executor_->PointOf(host, storage::kNoSlot, executor_->EndRecord(host), /*write=*/false);
+    executor_->CountLocked(1);
     reply.writer()->Ok();
   }
   reply.End(p.info, {}, refusal);
@@ -157,8 +163,10 @@ Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
 }
 
 bool Transactions::WatchedKeyChanged(const Transaction& t) {
-  return std::ranges::any_of(t.watched_slots,
-                             [&](uint16_t slot) { return shards_.OfSlot(slot).state().watched.Changed(t.watch_id); });
+  return std::ranges::any_of(t.watched_slots, [&](uint16_t slot) {
+    ShardHost& host = shards_.OfSlot(slot);
+    return host.watched().Changed(t.watch_id, locks_->ShardOf(host));
+  });
 }
 
 // ---- Queuing
@@ -227,6 +235,8 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
     return Sharded(loop_->config()) && before != storage::kNoSlot && before != slot;
   };
   bool all_shards = false, migrates = false;
+  plan->keeps_to_slots = locks_->shared().enabled();
+  keys_->Clear();
   for (const QueuedCommands::Command& c : t.queued.commands()) {
     const CommandSpec& spec = *c.spec;
     const Args argv = plan->calls.emplace_back(QueuedCall{&spec, Args(plan->words).subspan(c.begin, c.argc)}).argv;
@@ -237,6 +247,7 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
       }
       // Whatever it reports or changes may be about any shard.
       all_shards = all_shards || (spec.flags & (kFlagFast | kFlagScriptCache)) == 0 || (spec.flags & kFlagAdmin) != 0;
+      plan->keeps_to_slots = plan->keeps_to_slots && c.info->publishes;
       migrates = migrates || (spec.flags & kFlagWrite) != 0;
       continue;
     }
@@ -252,9 +263,10 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
     }
     if (c.slot != storage::kNoSlot) need(c.slot);
     // Nothing can be compiled in the middle of another script. Exec then only waits for the plan's locks.
-    const ScriptEngine::Traits traits =
-        c.info->script && !loop_->in_script() ? scripts_->Inspect(spec, argv) : ScriptEngine::Traits{spec.flags, false};
+    const ScriptEngine::Traits traits = c.info->script && !loop_->in_script() ? scripts_->Inspect(spec, argv, t.db)
+                                                                              : ScriptEngine::Traits{spec.flags, false};
     plan->flags |= traits.flags;
+    plan->keeps_to_slots = plan->keeps_to_slots && AddKeys(c, argv, traits);
     plan->may_cross = plan->may_cross || traits.may_cross;
   }
   std::ranges::for_each(t.watched_slots, need);
@@ -262,6 +274,24 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
   if (all_shards) plan->hosts.assign(shards_.hosts().begin(), shards_.hosts().end());
   plan->may_cross = plan->may_cross && !all_shards;
   return nullptr;
+}
+
+bool Transactions::AddKeys(const QueuedCommands::Command& command, Args argv, const ScriptEngine::Traits& traits) {
+  const CommandInfo& info = *command.info;
+  // Unlike a script, a function can be replaced before the transaction reaches it.
+  const bool keeps_to_slots = info.script ? traits.keeps_to_slots && command.spec->name[0] == 'e' : info.keeps_to_keys;
+  if (command.key_index < 0 || !keeps_to_slots) return false;
+  info.script && !traits.keeps_to_keys ? keys_->Add(command.slot, std::nullopt) : keys_->Add(info, argv, command.slot);
+  return true;
+}
+
+KeyLocks::Result Transactions::LockSlots(const Transaction& t, const Plan& plan) {
+  if (!plan.keeps_to_slots || plan.hosts.size() != 1 || plan.slot == storage::kNoSlot)
+    return KeyLocks::Result::kNeedsExclusive;
+  ShardHost& host = *plan.hosts.front();
+  if (t.watch_id != 0)
+    host.watched().ForEachKey(t.watch_id, [this](std::string_view name, uint16_t slot) { keys_->Add(slot, name); });
+  return keys_->Lock(host, t.db, plan.flags, t.queued.bytes(), /*only_this_shard=*/true);
 }
 
 const ShardLock* Transactions::Lock(Plan* plan) {
@@ -302,7 +332,9 @@ Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
   }
   if (waits) return responder_->Park(s, Park::kProgress);
   const absl::Cleanup unlock = [this] { locks_->UnlockCrossShard(); };
-  if (const ShardLock* const missing = Lock(&plan)) {
+  const KeyLocks::Result locked = LockSlots(t, plan);
+  if (locked == KeyLocks::Result::kMustWait) return responder_->Park(s, Park::kProgress);
+  if (const ShardLock* const missing = locked == KeyLocks::Result::kLocked ? nullptr : Lock(&plan)) {
     const char* const busy = missing->busy();
     return busy != nullptr ? abort(busy) : responder_->Park(s, Park::kProgress);
   }
@@ -393,12 +425,12 @@ std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const P
     Call call = executor_->CallOf(*c.spec, plan.calls[i].argv, reply, s.caller());
     call.caller.queued = true;
     call.session = &s;
-    if (c.slot != storage::kNoSlot) call.shard = shards_.OfSlot(c.slot).shard();
+    if (c.slot != storage::kNoSlot) call.shard = locks_->ShardOf(shards_.OfSlot(c.slot));
     std::optional<storage::Key> key;
     if (c.key_index >= 0) call.first_key = &key.emplace(call.argv[c.key_index], c.slot);
     reply->set_resp(s.st.resp);
     executor_->RunInside(call, *c.info);
-    if (c.spec->scope != Scope::kSession) continue;
+    if (c.spec->scope != Scope::kSession || locks_->shared().active()) continue;
     // The transaction sees its own changes of permissions.
     if ((c.spec->flags & kFlagAdmin) != 0) loop_->loops().acl().Refresh(&s.st);
     for (ShardHost* host : plan.hosts) {

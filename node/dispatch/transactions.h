@@ -1,8 +1,8 @@
 // MULTI, EXEC, DISCARD, WATCH and UNWATCH. One per loop, used only on its thread.
 //
-// A session queues what comes after MULTI. EXEC takes the locks of all shards that these commands need, and runs them
-// in order as one unit. Only an administrative command that answers later, such as BGSAVE, breaks that order: it and
-// the administrative commands after it finish when the locks have been released (PendingExec).
+// A session queues what comes after MULTI. EXEC locks the slots or storage shards that these commands need, and runs
+// them in order as one unit. Only an administrative command that answers later, such as BGSAVE, breaks that order: it
+// and the administrative commands after it finish when the locks have been released (PendingExec).
 #ifndef SKEIN_NODE_DISPATCH_TRANSACTIONS_H_
 #define SKEIN_NODE_DISPATCH_TRANSACTIONS_H_
 
@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "node/dispatch/blocking.h"
+#include "node/dispatch/key_locks.h"
 #include "node/dispatch/prepared.h"
 #include "node/dispatch/responder.h"
 #include "node/dispatch/script_engine.h"
@@ -24,7 +25,7 @@ class Transactions {
  public:
   Transactions(EventLoop* loop, Responder* responder, ShardLocks* locks, HomeShards* home, Executor* executor,
                MemoryLimit* memory, CommandMeter* meter, CommitQueue* commits, Blocking* blocking,
-               ScriptEngine* scripts);
+               ScriptEngine* scripts, KeyLocks* keys);
 
   // Executes MULTI, EXEC, DISCARD, WATCH or UNWATCH.
   Outcome Execute(ClientSession& s, Prepared& p, Args argv);
@@ -53,6 +54,7 @@ class Transactions {
     uint16_t slot = storage::kNoSlot, channel_slot = storage::kNoSlot;
     uint32_t flags = 0;
     bool whole = false, may_cross = false;
+    bool keeps_to_slots = false;  // it can run under slot locks, and KeyLocks has its keys
   };
 
   Transaction& Of(ClientSession& s);
@@ -60,7 +62,10 @@ class Transactions {
   Outcome Exec(ClientSession& s, Prepared& p, Args argv);
   // Returns the error, or null.
   const char* MakePlan(const Transaction& t, Plan* plan);
-  // Takes the plan's locks. Returns the one that is unavailable, or null on success.
+  // Adds the keys of a queued command to KeyLocks. Returns false if it needs exclusive locks.
+  bool AddKeys(const QueuedCommands::Command& command, Args argv, const ScriptEngine::Traits& traits);
+  KeyLocks::Result LockSlots(const Transaction& t, const Plan& plan);
+  // Takes the plan's exclusive locks. Returns the one that is unavailable, or null on success.
   const ShardLock* Lock(Plan* plan);
   Outcome Run(ClientSession& s, Prepared& p, Args argv, const Plan& plan);
   bool WatchedKeyChanged(const Transaction& t);
@@ -80,6 +85,7 @@ class Transactions {
   CommitQueue* const commits_;
   Blocking* const blocking_;
   ScriptEngine* const scripts_;
+  KeyLocks* const keys_;
   std::unique_ptr<Transaction> spare_;  // a finished transaction, kept for reuse
   uint64_t watches_ = 0;
   size_t watchers_ = 0;

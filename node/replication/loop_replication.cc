@@ -45,21 +45,19 @@ void LoopReplication::Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts*
   senders_.back()->Start();
   // A flow that was refused does not lower the level.
   SetLevels();
-  ShareUseHints();
+  for (ShardHost* const own : home_->hosts()) {
+    if (const ShardGuard guard(locks_, own); guard) ShareUseHints(*own);
+  }
 }
 
-void LoopReplication::ShareUseHints() {
+void LoopReplication::ShareUseHints(ShardHost& host) {
   constexpr size_t kQueuedBytesOfNode = size_t{8} << 20;
-  for (ShardHost* const host : home_->hosts()) {
-    const auto takes = [host](const auto& sender) { return &sender->host() == host && sender->takes_hints(); };
-    const ShardGuard guard(locks_, host);
-    if (!guard) continue;
-    for (const std::string& batch : host->shard()->access().TakeHints(std::ranges::any_of(senders_, takes))) {
-      if (host->log() == nullptr) break;
-      const auto frame = std::make_shared<const std::string>(EncodeFrame(FrameType::kUseHints, batch));
-      for (const auto& sender : senders_) {
-        if (takes(sender)) sender->hints().Push(host->log()->end(), frame, kQueuedBytesOfNode / node_->shard_count());
-      }
+  const auto takes = [&host](const auto& sender) { return &sender->host() == &host && sender->takes_hints(); };
+  for (const std::string& batch : host.shard()->access().TakeHints(std::ranges::any_of(senders_, takes))) {
+    if (host.log() == nullptr) break;
+    const auto frame = std::make_shared<const std::string>(EncodeFrame(FrameType::kUseHints, batch));
+    for (const auto& sender : senders_) {
+      if (takes(sender)) sender->hints().Push(host.log()->end(), frame, kQueuedBytesOfNode / node_->shard_count());
     }
   }
 }
@@ -290,11 +288,9 @@ void LoopReplication::OnProgress() {
 }
 
 void LoopReplication::Tick() {
-  if (loop_->config().access_rule().evicts_by_use) ShareUseHints();
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Tick();
   for (size_t i = 0; i < receivers_.size(); ++i) receivers_[i]->Tick();
   for (const auto& inquiry : inquiries_) inquiry->Tick();
-  if (!home_->gate().starting) NoteOrigins();
   for (ShardHost* const host : home_->hosts()) {
     const storage::Backlog* const backlog = host->log() == nullptr ? nullptr : host->log()->backlog();
     FlowStatus& status = *copy_->flow_status(host->index);
@@ -322,18 +318,19 @@ void LoopReplication::Tick() {
   if (reap_ || level_read_ == kLevelOf02) Reap();
 }
 
-void LoopReplication::NoteOrigins() {
+void LoopReplication::Tick(ShardHost& host) {
+  if (loop_->config().access_rule().evicts_by_use) ShareUseHints(host);
+  if (!home_->gate().starting) NoteOrigin(host);
+}
+
+void LoopReplication::NoteOrigin(ShardHost& host) {
   OriginBoard& origins = copy_->origins();
   const bus::Topology* const topology = home_->topology();
-  for (ShardHost* const host : home_->hosts()) {
-    const ShardGuard guard(locks_, host);
-    if (!guard) continue;
-    origins.NoteKeys(*host->shard());
-    if (topology == nullptr || !topology->me().primary || home_->gate().guard.replica) continue;
-    DataOrigin own{topology->me().shard_id(), topology->me().id(), node_->replication_id(), {}, loop_->now_mono_ms()};
-    if (host->log() != nullptr) own.history = host->log()->history();
-    origins.Set(host->index, std::move(own));
-  }
+  origins.NoteKeys(*host.shard());
+  if (topology == nullptr || !topology->me().primary || home_->gate().guard.replica) return;
+  DataOrigin own{topology->me().shard_id(), topology->me().id(), node_->replication_id(), {}, loop_->now_mono_ms()};
+  if (host.log() != nullptr) own.history = host.log()->history();
+  origins.Set(host.index, std::move(own));
 }
 
 void LoopReplication::Reap() {

@@ -96,6 +96,8 @@ class LoopReplication final : public LogFollowers {
   std::vector<FlowClient> Clients() const;
   void CloseFlow(uint64_t client_id);
   void Tick();
+  // For each home shard, once in every tick, with its lock.
+  void Tick(ShardHost& host);
   void OnProgress();
   // In each turn of the loop.
   void OnTurn();
@@ -112,12 +114,12 @@ class LoopReplication final : public LogFollowers {
  private:
   void Reap();
   // Keeps the node's OriginBoard up to date, as far as receivers do not.
-  void NoteOrigins();
+  void NoteOrigin(ShardHost& host);
   // Shards write what all that follow them can read.
   void SetLevels();
   uint8_t LevelOfMembers() const;
   // Gives the senders the use hints that their shards have collected.
-  void ShareUseHints();
+  void ShareUseHints(ShardHost& host);
 
   ReplicationHost* const node_;
   EventLoop* const loop_;

@@ -159,6 +159,7 @@ void EventLoop::OnMailbox() {
   mailbox_.Acknowledge();
   FreshenClock();
   RefreshConfig();
+  RunHeldMessages();  // before other work uses up the turn that they have reserved
   if (TakeProgress()) handler_->OnProgress();
   bool held = !RunHeldMessages();
   const int64_t deadline = ReadClockNanos(CLOCK_MONOTONIC) + kDrainNanos;

@@ -21,6 +21,7 @@
 #include "node/runtime/timer.h"
 #include "node/util/loop_clock.h"
 #include "node/util/loop_set.h"
+#include "storage/base/lock_probe.h"
 
 namespace skein::node {
 
@@ -108,12 +109,14 @@ class EventLoop : public LoopClock {
   void Heartbeat();
   // The time between these two does not count as load. Only the first EndIdle counts.
   void BeginIdle() {
+    storage::NoteLockStep(storage::LockStep::kIdle);
     idle_since_ = ReadCycles();
     polled_ms_.store(INT64_MAX, std::memory_order_relaxed);
     if (busy_since_ != 0) stats_.busy_cycles += idle_since_ - std::exchange(busy_since_, 0);
   }
   void EndIdle() {
     if (idle_since_ == 0) return;
+    storage::NoteLockStep(storage::LockStep::kResume);
     busy_since_ = ReadCycles();
     NotePolled();
     idle_cycles_ += busy_since_ - std::exchange(idle_since_, 0);

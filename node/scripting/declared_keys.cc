@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "node/scripting/lua_tokens.h"
+#include "node/util/numbers.h"
 
 namespace skein::node {
 namespace {
@@ -16,31 +18,95 @@ namespace {
 constexpr size_t kLargestInspectedSource = size_t{256} << 10;
 // With these, a script can reach KEYS or redis.call without naming them.
 constexpr std::string_view kReflectiveNames[] = {"_G", "debug", "getfenv", "load", "loadstring", "setfenv"};
+constexpr std::string_view kCommandsWithoutData[] = {"echo", "ping", "publish", "spublish", "time"};
 
-// The proof ignores scopes: a name counts as a key only if the whole source gives it a value in just one place.
+// What the source says about the arguments of one call, including the command name.
+struct CallArguments {
+  struct Argument {
+    std::string_view literal = {};  // the text of a plain string or number; otherwise empty
+    bool declared = false;          // Each of its values is an element of KEYS, or nil, which makes the call fail.
+  };
+
+  int size() const { return static_cast<int>(list.size()); }
+  bool IsDeclared(int position) const {
+    return position < size() ? list[position].declared : open_ended && list.back().declared;
+  }
+  // The value of numkeys, or 0 if it is unknown or invalid. It is capped, since all positions after the list are alike.
+  int KeyCount(const KeySpec& keys) const {
+    const int position = keys.index + keys.keynum_index;
+    int64_t count = 0;
+    if (position >= size() || !ParseInt64(list[position].literal, &count)) return 0;
+    return static_cast<int>(std::clamp<int64_t>(count, 0, size()));
+  }
+  bool DeclaresFirst(const KeySpec& keys) const {
+    if (keys.keyword != nullptr || (keys.flags & KeySpec::kNotKey) != 0) return false;
+    return keys.by_keynum ? KeyCount(keys) > 0 && IsDeclared(keys.index + keys.first_key) : IsDeclared(keys.index);
+  }
+  bool DeclaresAll(const KeySpec& keys) const {
+    if (!DeclaresFirst(keys)) return false;
+    int first = keys.index, last = first + keys.last_key, step = keys.step;
+    if (keys.by_keynum) {
+      first += keys.first_key;
+      step = keys.keynum_step;
+      last = first + (KeyCount(keys) - 1) * step;
+    } else if (keys.last_key < 0) {
+      last = size() + (open_ended ? step : keys.last_key);
+    }
+    for (int position = first; position <= last; position += step) {
+      if (!IsDeclared(position)) return false;
+    }
+    return true;
+  }
+
+  std::vector<Argument> list;
+  bool open_ended = false;  // The last argument can stand for any number of values.
+};
+
+ScriptProof ProveCall(const CallArguments& call, absl::FunctionRef<const CommandSpec*(Args)> lookup) {
+  if (call.list.empty() || call.list[0].literal.empty()) return {};
+  const std::string_view words[] = {call.list[0].literal, call.size() > 1 ? call.list[1].literal : ""};
+  const CommandSpec* const spec = lookup({words, words[1].empty() ? 1U : 2U});
+  if (spec == nullptr || !spec->subcommands.empty()) return {};
+  if (spec->scope == Scope::kSession && spec->parent == nullptr) {
+    const std::string_view name = spec->name;
+    if (std::ranges::count(kCommandsWithoutData, name) != 0) return {ScriptReach::kDeclaredKeys, true};
+    // In a whole database, the same key has another slot.
+    return {ScriptReach::kAnything, name != "select"};
+  }
+  const bool first = !spec->keys.empty() && call.DeclaresFirst(spec->keys.front());
+  if (!UsesOnlyItsKeys(*spec)) return {ScriptReach::kAnything, first};
+  if (!first) return {ScriptReach::kAnyKeys, false};
+  const bool all = std::ranges::all_of(spec->keys, [&](const KeySpec& keys) { return call.DeclaresAll(keys); });
+  return {all ? ScriptReach::kDeclaredKeys : ScriptReach::kDeclaredFirstKeys, true};
+}
+
+// The proof ignores scopes: a name counts as a key only if every value that the source gives it is one. It relies on
+// the sandbox, whose globals are read-only, so that one script or library cannot pass code to another.
 class DeclaredKeysProof {
  public:
   explicit DeclaredKeysProof(std::vector<LuaToken> tokens) : tokens_(std::move(tokens)) {
     for (size_t i = 0; i < tokens_.size(); ++i) {
       if (at(i).Is("=")) NoteTargetsBefore(i);
-      if (at(i).Is("for")) NoteNameList(i + 1);
+      if (at(i).Is("for")) NoteLoop(i);
       if (at(i).Is("function")) NoteFunction(i);
       if (at(i).Is("local")) NoteLocals(i);
+      if (DeclaresAlias(i)) aliases_.insert(at(i + 1).text);
     }
   }
 
-  bool Holds(absl::FunctionRef<const CommandSpec*(Args)> lookup) const {
-    if (bindings_.contains("KEYS")) return false;
+  ScriptProof Prove(absl::FunctionRef<const CommandSpec*(Args)> lookup) const {
+    ScriptProof proof{ScriptReach::kDeclaredKeys, true};
+    const auto limit_to = [&proof](ScriptProof part) {
+      proof = {std::max(proof.reach, part.reach), proof.keeps_to_keys && part.keeps_to_keys};
+    };
     for (size_t i = 0; i < tokens_.size(); ++i) {
       if (!IsVariable(i)) continue;
-      if (std::ranges::count(kReflectiveNames, at(i).text) != 0) return false;
-      // Whatever gets the table itself could change it.
-      if (at(i).Is("KEYS") && !at(i + 1).Is("[") && !at(i - 1).Is("#")) return false;
-      if (!at(i).Is("redis") && !at(i).Is("server")) continue;
-      if (!at(i + 1).Is(".")) return false;
-      if ((at(i + 2).Is("call") || at(i + 2).Is("pcall")) && !CallsWithDeclaredKey(i + 3, lookup)) return false;
+      if (std::ranges::count(kReflectiveNames, at(i).text) != 0 || (IsApi(i) && !at(i + 1).Is("."))) return {};
+      if (at(i).Is("KEYS") && !OnlyReadsKeys(i)) limit_to({ScriptReach::kAnyKeys, false});
+      if (IsCallFunction(i) && !DeclaresAlias(i - 3)) limit_to(ProveCall(ArgumentsAt(i + 3), lookup));
+      if (aliases_.contains(at(i).text) && !DeclaresAlias(i - 1)) limit_to(ProveCall(ArgumentsAt(i + 1), lookup));
     }
-    return true;
+    return proof;
   }
 
  private:
@@ -52,6 +118,34 @@ class DeclaredKeysProof {
   // Returns the index after KEYS[...] if that begins at `i`, and otherwise 0.
   size_t AfterElementOfKeys(size_t i) const {
     return at(i).Is("KEYS") && at(i + 1).Is("[") ? at(i + 1).partner + 1 : 0;
+  }
+
+  // Whether the token cannot continue the expression before it.
+  bool EndsValue(size_t i) const {
+    return at(i).kind == Kind::kName || at(i).Is(",") || at(i).Is(";") ||
+           (at(i).kind == Kind::kKeyword && !at(i).Is("and") && !at(i).Is("or"));
+  }
+  bool IsApi(size_t i) const { return at(i).Is("redis") || at(i).Is("server"); }
+  bool IsCallFunction(size_t i) const {
+    return IsApi(i) && at(i + 1).Is(".") && (at(i + 2).Is("call") || at(i + 2).Is("pcall"));
+  }
+  // Matches "local name = redis.call".
+  bool DeclaresAlias(size_t i) const {
+    return at(i).Is("local") && at(i + 2).Is("=") && IsCallFunction(i + 3) && EndsValue(i + 6);
+  }
+  // Matches a call of the global `function` whose first argument is KEYS.
+  bool PassesKeysTo(std::string_view function, size_t i) const {
+    return IsVariable(i) && at(i).Is(function) && !bindings_.contains(function) && at(i + 1).Is("(") &&
+           at(i + 2).Is("KEYS") && (at(i + 3).Is(")") || at(i + 3).Is(","));
+  }
+  // Matches "in ipairs(KEYS) do". Anywhere else, the script would get the table back from ipairs.
+  bool IteratesOverKeys(size_t i) const {
+    return at(i).Is("in") && (PassesKeysTo("ipairs", i + 1) || PassesKeysTo("pairs", i + 1)) && at(i + 5).Is("do");
+  }
+  // Whatever gets the table itself could change it. That includes the metamethod in "#KEYS ^ x".
+  bool OnlyReadsKeys(size_t i) const {
+    return !bindings_.contains("KEYS") && (at(i + 1).Is("[") || (at(i - 1).Is("#") && !at(i + 1).Is("^")) ||
+                                           PassesKeysTo("unpack", i - 2) || IteratesOverKeys(i - 3));
   }
 
   // Walks back over the targets of an assignment, such as "a, b.c[d]", and notes the variable that each begins with.
@@ -75,6 +169,10 @@ class DeclaredKeysProof {
     return end;
   }
 
+  void NoteLoop(size_t i) {
+    if (NoteNameList(i + 1) == i + 4 && IteratesOverKeys(i + 4)) ++key_bindings_[at(i + 3).text];
+  }
+
   void NoteFunction(size_t i) {
     if (at(i + 1).kind == Kind::kName) ++bindings_[at(i + 1).text];
     while (at(i).kind != Kind::kEnd && !at(i).Is("(")) ++i;
@@ -88,47 +186,70 @@ class DeclaredKeysProof {
     const size_t end = NoteNameList(i + 1);
     for (size_t name = i + 1, before = end; name < end && at(before).Is(before == end ? "=" : ","); name += 2) {
       before = AfterElementOfKeys(before + 1);
-      const LuaToken& next = at(before);
-      const bool ends_value = next.kind == Kind::kName || next.Is(",") || next.Is(";") ||
-                              (next.kind == Kind::kKeyword && !next.Is("and") && !next.Is("or"));
-      if (before == 0 || !ends_value) return;
-      // Outside its scope, the name would be that of a global. Only globals such as _VERSION are strings.
-      if (!at(name).text.starts_with('_')) initialized_with_key_.insert(at(name).text);
+      if (before == 0 || !EndsValue(before)) return;
+      ++key_bindings_[at(name).text];
     }
   }
 
-  bool IsDeclaredKey(size_t i) const {
-    size_t end = AfterElementOfKeys(i);
-    if (IsVariable(i) && initialized_with_key_.contains(at(i).text) && bindings_.at(at(i).text) == 1) end = i + 1;
-    return end != 0 && (at(end).Is(",") || at(end).Is(")"));
+  bool IsKeyVariable(std::string_view name) const {
+    const auto keys = key_bindings_.find(name), all = bindings_.find(name);
+    // Outside its scope, the name would be that of a global. Only globals such as _VERSION are strings.
+    return keys != key_bindings_.end() && all != bindings_.end() && keys->second == all->second && name[0] != '_';
   }
 
-  // `i` is the index after redis.call.
-  bool CallsWithDeclaredKey(size_t i, absl::FunctionRef<const CommandSpec*(Args)> lookup) const {
-    if (!at(i).Is("(") || at(i + 1).kind != Kind::kString || !(at(i + 2).Is(",") || at(i + 2).Is(")"))) return false;
-    const std::string_view name = at(i + 1).text.substr(1, at(i + 1).text.size() - 2);
-    const CommandSpec* const spec = name.find_first_of("\\[") == std::string_view::npos ? lookup({&name, 1}) : nullptr;
-    if (spec == nullptr || !spec->subcommands.empty()) return false;
-    // In a whole database, the same key has another slot.
-    if (spec->scope == Scope::kSession) return std::string_view(spec->name) != "select";
-    if (spec->keys.empty()) return false;
-    const KeySpec& first = spec->keys.front();
-    const bool begins_with_key =
-        first.keyword == nullptr && first.index == 1 && !first.by_keynum && (first.flags & KeySpec::kNotKey) == 0;
-    return begins_with_key && at(i + 2).Is(",") && IsDeclaredKey(i + 3);
+  CallArguments::Argument ArgumentBetween(size_t i, size_t end) const {
+    if (end != i + 1) {
+      return {.declared = AfterElementOfKeys(i) == end || (PassesKeysTo("unpack", i) && at(i + 1).partner + 1 == end)};
+    }
+    const std::string_view text = at(i).text;
+    if (at(i).kind == Kind::kNumber && text.find_first_not_of("0123456789") == std::string_view::npos &&
+        text[0] != '0') {
+      return {.literal = text};
+    }
+    if (at(i).kind == Kind::kString && text.find_first_of("\\[") == std::string_view::npos) {
+      return {.literal = text.substr(1, text.size() - 2)};
+    }
+    return {.declared = IsKeyVariable(text)};
+  }
+
+  // Returns no arguments unless a list in parentheses begins at `open`.
+  CallArguments ArgumentsAt(size_t open) const {
+    CallArguments call;
+    if (!at(open).Is("(")) return call;
+    const size_t close = at(open).partner;
+    for (size_t i = open + 1, end = i; i < close; i = ++end) {
+      while (end < close && !at(end).Is(",")) {
+        // The commas in the body of a function do not separate arguments, so the rest of the list is unknown.
+        if (at(end).Is("function")) {
+          call.list.emplace_back();
+          call.open_ended = true;
+          return call;
+        }
+        end = (at(end).opens() ? at(end).partner : end) + 1;
+      }
+      call.list.push_back(ArgumentBetween(i, end));
+      const LuaToken& last = at(end - 1);
+      call.open_ended = last.Is("...") || last.Is(")") || last.Is("}") || (last.kind == Kind::kString && end > i + 1);
+    }
+    return call;
   }
 
   const std::vector<LuaToken> tokens_;
-  std::map<std::string_view, int> bindings_;  // how often a variable is declared or assigned, or its table is changed
-  std::set<std::string_view> initialized_with_key_;
+  std::map<std::string_view, int> bindings_;      // how often a variable is declared, assigned or changed
+  std::map<std::string_view, int> key_bindings_;  // how many of those give it an element of KEYS
+  std::set<std::string_view> aliases_;            // names that stand for redis.call or redis.pcall somewhere
 };
 
 }  // namespace
 
-bool UsesOnlyDeclaredKeys(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup) {
-  if (source.size() > kLargestInspectedSource) return false;
+ScriptProof ProveScript(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup) {
+  if (source.size() > kLargestInspectedSource) return {};
   std::optional<std::vector<LuaToken>> tokens = TokenizeLua(source);
-  return tokens.has_value() && DeclaredKeysProof(*std::move(tokens)).Holds(lookup);
+  return tokens.has_value() ? DeclaredKeysProof(*std::move(tokens)).Prove(lookup) : ScriptProof{};
+}
+
+ScriptReach ProveLibrary(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup) {
+  return std::max(ProveScript(source, lookup).reach, ScriptReach::kAnyKeys);
 }
 
 }  // namespace skein::node

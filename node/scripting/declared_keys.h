@@ -1,4 +1,4 @@
-// Proves from a script's source that it uses only the keys in KEYS, and therefore needs only the lock for those keys.
+// Proves from the source of a script or library which keys it can use, and therefore which locks it needs.
 #ifndef SKEIN_NODE_SCRIPTING_DECLARED_KEYS_H_
 #define SKEIN_NODE_SCRIPTING_DECLARED_KEYS_H_
 
@@ -6,14 +6,26 @@
 
 #include "absl/functional/function_ref.h"
 #include "node/api/command.h"
+#include "node/api/key_reach.h"
 
 namespace skein::node {
 
-// Returns true only if every call names its command in quotes, and passes as the first key an element of KEYS or a
-// local variable that always holds one. The other keys of a command must be in the same slot anyway.
+struct ScriptProof {
+  ScriptReach reach = ScriptReach::kAnything;
+  // Whether each call has an element of KEYS as its first key, or is a session command other than SELECT. Unlike
+  // kDeclaredFirstKeys, this allows commands such as SORT, which stay in the storage shard of that key.
+  bool keeps_to_keys = false;
+};
+
+// Nothing is proven unless every call names its command in quotes. A key counts as declared if it is KEYS[...],
+// unpack(KEYS), or a local variable that always holds an element of KEYS.
 //
 // The source must have compiled, and must not have its shebang. `lookup` returns null for an unknown command.
-bool UsesOnlyDeclaredKeys(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup);
+ScriptProof ProveScript(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup);
+
+// The same for all functions of a library. The result is at best kAnyKeys, because a library can keep the keys of one
+// call for a later one.
+ScriptReach ProveLibrary(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup);
 
 }  // namespace skein::node
 

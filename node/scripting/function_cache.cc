@@ -5,6 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "glog/logging.h"
+#include "node/scripting/declared_keys.h"
 #include "node/scripting/source.h"
 #include "node/util/clock.h"
 #include "node/util/words.h"
@@ -82,7 +83,11 @@ void FunctionCache::Rebuild() {
       if (functions.ok()) {
         library.functions = *std::move(functions);
         const uint8_t found = FindAllKeysCommand(*library.source);
-        for (Routine& function : library.functions) function.flags |= found;
+        const ScriptReach reach = lookup_ ? ProveLibrary(WithoutShebang(*source), lookup_) : ScriptReach::kAnything;
+        for (Routine& function : library.functions) {
+          function.flags |= found;
+          function.reach = reach;
+        }
       } else {
         LOG(ERROR) << "the function library " << storage::QuoteUserData(name)
                    << " is kept, but does not load; fix it with FUNCTION LOAD REPLACE: "

@@ -2,14 +2,17 @@
 #ifndef SKEIN_NODE_SCRIPTING_FUNCTION_CACHE_H_
 #define SKEIN_NODE_SCRIPTING_FUNCTION_CACHE_H_
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
+#include "node/api/command.h"
 #include "node/scripting/sources.h"
 #include "node/scripting/vm.h"
 
@@ -24,7 +27,11 @@ class FunctionCache {
   // How new libraries treat existing ones, as in FUNCTION RESTORE.
   enum class Policy : uint8_t { kAppend, kReplace, kFlush };
 
-  explicit FunctionCache(const LibrarySources* sources) : sources_(sources) {}
+  using Lookup = std::function<const CommandSpec*(Args)>;
+
+  // `lookup` finds the commands that functions name, or returns null. Without it, every reach is kAnything.
+  explicit FunctionCache(const LibrarySources* sources, Lookup lookup = nullptr)
+      : sources_(sources), lookup_(std::move(lookup)) {}
 
   // ---- Not while a function runs
   // Compiles what has changed.
@@ -57,6 +64,7 @@ class FunctionCache {
   absl::StatusOr<std::vector<Routine>> Load(std::string_view source, int64_t limit_ms);
 
   const LibrarySources* const sources_;
+  const Lookup lookup_;
   uint64_t version_ = 0;
   size_t memory_limit_ = SIZE_MAX / 2;
   std::unique_ptr<Vm> vm_;  // null: nothing is compiled

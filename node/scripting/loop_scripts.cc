@@ -23,6 +23,14 @@ uint8_t FlagsOf(const CommandSpec& spec, const Routine* routine) {
          ((spec.flags & kFlagReadonly) != 0 ? kScriptNoWrites : 0);
 }
 
+// Whether a routine, whose keys are in `db`, cannot leave their slots.
+bool KeepsToSlots(const Routine& routine, uint32_t db, const Config& config) {
+  if (!Sharded(config)) return routine.reach == ScriptReach::kDeclaredKeys;
+  // Here the keys of one command are in one slot, as are all keys of a whole database or of a script without the flag.
+  const bool cross_slot = (routine.flags & kScriptCrossSlot) != 0 && !storage::IsWhole(db);
+  return routine.reach <= (cross_slot ? ScriptReach::kDeclaredFirstKeys : ScriptReach::kAnyKeys);
+}
+
 // What is wrong with the number of keys, or null.
 const char* CountKeys(const CommandSpec& spec, Args argv, size_t* keys) {
   int64_t count = 0;
@@ -39,7 +47,7 @@ const char* CountKeys(const CommandSpec& spec, Args argv, size_t* keys) {
 LoopScripts::LoopScripts(const ScriptEnvironment& env, ScriptSources* scripts, LibrarySources* libraries)
     : env_(env),
       scripts_(scripts, [this](Args command) { return env_.meter->commands().Lookup(command); }),
-      functions_(libraries) {}
+      functions_(libraries, [this](Args command) { return env_.meter->commands().Lookup(command); }) {}
 
 LoopScripts::~LoopScripts() = default;
 
@@ -75,10 +83,13 @@ const Routine* LoopScripts::Find(const CommandSpec& spec, std::string_view word,
   return script != nullptr ? script : refuse("NOSCRIPT No matching script. Please use EVAL.");
 }
 
-ScriptEngine::Traits LoopScripts::Inspect(const CommandSpec& spec, Args argv) {
-  const uint8_t flags = FlagsOf(spec, Find(spec, argv[1], nullptr));
+ScriptEngine::Traits LoopScripts::Inspect(const CommandSpec& spec, Args argv, uint32_t db) {
+  const Routine* const routine = Find(spec, argv[1], nullptr);
+  const uint8_t flags = FlagsOf(spec, routine);
   Traits traits{(flags & kScriptAllowStale) != 0 ? uint32_t{kFlagStale} : 0,
                 MayCrossShards(flags) && env_.locks->shards().count() > 1 && env_.loop->loops().count() > 1};
+  traits.keeps_to_slots = routine != nullptr && KeepsToSlots(*routine, db, env_.loop->config());
+  traits.keeps_to_keys = routine != nullptr && routine->reach == ScriptReach::kDeclaredKeys;
   if ((flags & kScriptNoWrites) != 0) return traits;
   if ((flags & kScriptUndeclared) != 0) {
     traits.flags |= kFlagMayReplicate;
@@ -108,6 +119,13 @@ void LoopScripts::Run(Call& call) {
   size_t count = 0;
   const Routine* const routine = Admit(*call.spec, call.argv, &count, call.reply);
   if (routine == nullptr) return;
+  // A function may have been replaced since it was inspected.
+  if (env_.locks->shared().active() &&
+      (!KeepsToSlots(*routine, call.caller.db, *call.config) ||
+       (!env_.executor->unit().may_write && (FlagsOf(*call.spec, routine) & kScriptNoWrites) == 0))) {
+    retry_ = ScriptRetry::kAllShards;
+    return;
+  }
   const Args keys = call.argv.subspan(kFirstKey, count);
   const size_t start = call.reply->buffer()->size();
   const UserPtr& user = static_cast<ClientSession*>(call.session)->st.account;

@@ -35,7 +35,7 @@ class LoopScripts final : public Scripts, public ScriptEngine {
   void Kill() override;
 
   // ---- ScriptEngine
-  Traits Inspect(const CommandSpec& spec, Args argv) override;
+  Traits Inspect(const CommandSpec& spec, Args argv, uint32_t db) override;
   ScriptRetry TakeRetry() override { return std::exchange(retry_, ScriptRetry::kNo); }
   const char* overdue() const override;
   int64_t running_ms() const override;

@@ -44,9 +44,17 @@ std::optional<LuaToken> FirstLuaToken(std::string_view rest) {
     if (length == kUnclosed) return std::nullopt;
     return LuaToken{kString, rest.substr(0, length)};
   }
+  // Lua accepts a NUL byte in place of a dot or an exponent, and would then split the source differently.
+  if (first == '\0') return std::nullopt;
   const bool number = absl::ascii_isdigit(first);
-  const auto continues = [number](char c) { return absl::ascii_isalnum(c) || c == '_' || (number && c == '.'); };
-  const std::string_view word(rest.begin(), std::ranges::find_if_not(rest, continues));
+  // A number has dots only before its first letter: "1e5..x" is a concatenation.
+  const size_t digits = number ? std::min(rest.find_first_not_of("0123456789."), rest.size()) : 0;
+  const auto continues = [](char c) { return absl::ascii_isalnum(c) || c == '_'; };
+  size_t letters = digits;
+  for (const std::string_view exponent : {"e+", "e-", "E+", "E-"}) {
+    if (number && rest.substr(digits).starts_with(exponent)) letters += exponent.size();
+  }
+  const std::string_view word(rest.begin(), std::find_if_not(rest.begin() + letters, rest.end(), continues));
   if (!word.empty())
     return LuaToken{number ? kNumber : std::ranges::count(kLuaKeywords, word) ? kKeyword : kName, word};
   for (const std::string_view symbol : {"...", "..", "==", "~=", "<=", ">="}) {

@@ -24,7 +24,7 @@ struct LuaToken {
 };
 
 // The tokens refer to `source`. The first and the last are of kind kEnd, and comments are left out. Returns nothing if
-// a string, comment or bracket is not closed.
+// a string, comment or bracket is not closed, or if there is a NUL byte outside of strings and comments.
 std::optional<std::vector<LuaToken>> TokenizeLua(std::string_view source);
 
 }  // namespace skein::node

@@ -45,9 +45,9 @@ absl::StatusOr<Routine> ScriptCache::Compile(std::string_view source) {
   absl::StatusOr<Code> code = vm_->Compile(WithoutShebang(source));
   if (!code.ok()) return code.status();
   uint8_t all_flags = *flags | FindAllKeysCommand(source);
-  if (MayCrossShards(all_flags) && UsesOnlyDeclaredKeys(WithoutShebang(source), lookup_))
-    all_flags |= kScriptKeepsToKeys;
-  return Routine{.name = {}, .flags = all_flags, .code = *std::move(code)};
+  const ScriptProof proof = ProveScript(WithoutShebang(source), lookup_);
+  if (MayCrossShards(all_flags) && proof.keeps_to_keys) all_flags |= kScriptKeepsToKeys;
+  return Routine{.name = {}, .flags = all_flags, .code = *std::move(code), .reach = proof.reach};
 }
 
 const Routine* ScriptCache::Keep(std::shared_ptr<Script> script, Routine routine) {

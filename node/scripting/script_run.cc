@@ -120,6 +120,7 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
   if (spec.keys.empty() && ExpectsWholeCluster() && MissesOtherNodes(spec, command))
     return Refuse(reply, std::string(kSeesOneNode) + (CoversDatabase(spec) ? kOrWholeDatabase : ""));
   if (spec.scope == Scope::kSession) return true;
+  if (env_.locks->shared().active() && !info.keeps_to_keys) return ExceedSlots(storage::kNoSlot, reply);
   return spec.keys.empty() ? MayTouchAll(spec, command, reply) : MayTouchKeys(info, command, reply);
 }
 
@@ -173,12 +174,12 @@ bool ScriptRun::MayWrite(const CommandSpec& spec, ShardHost& host, ReplyWriter* 
   const ShardWork work{&spec, &spec, call_.caller, {}, nullptr, storage::kNoSlot, false};
   if (IsRefusal(executor.CheckServes(work, host, reply))) return false;
   if (const absl::Status logs = CheckLogs(host); !logs.ok()) return Refuse(reply, TextOf(logs));
-  if (host.state().frozen) return Refuse(reply, kFrozen);
+  if (host.shared_state().frozen) return Refuse(reply, kFrozen);
   if (!written_) {
     const bool needs_memory = (flags_ & kScriptUndeclared) != 0 && (spec.flags & kFlagDenyOom) != 0;
     if (needs_memory && executor.unit().over_memory) return Refuse(reply, kOutOfMemory);
-    const bool may_wait =
-        MayCrossShards(flags_) && executor.unit().hosts.size() < shards_.count() && env_.loop->loops().count() > 1;
+    const bool may_wait = !env_.locks->shared().active() && MayCrossShards(flags_) &&
+                          executor.unit().hosts.size() < shards_.count() && env_.loop->loops().count() > 1;
     if (may_wait && restartable() && !env_.locks->TryLockCrossShard())
       return Restart(ScriptRetry::kCrossShardLock, reply);
   }
@@ -220,29 +221,32 @@ bool ScriptRun::MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter*
 
 bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t slot, ReplyWriter* reply) {
   ShardHost& host = shards_.OfSlot(slot);
-  if (slot == slot_ && env_.locks->Holds(host) && host.state().gate.routing->Plain(slot)) [[likely]]
+  if (slot == slot_ && Holds(host) && host.shared_state().gate.routing->Plain(slot)) [[likely]]
     return Use(spec, host, reply);
   if (Sharded(*call_.config) && slot != slot_ && slot_ != storage::kNoSlot && (flags_ & kScriptCrossSlot) == 0 &&
       env_.home->routing().state(slot) != SlotState::kForeign) {
     return RefuseOtherSlot(reply, kTwoSlots, ExpectsWholeCluster());
   }
-  if (!env_.locks->Holds(host) && !Join(host, reply)) return false;
+  if (SharedLocks& shared = env_.locks->shared(); shared.active() && !shared.slots().Holds(slot))
+    return ExceedSlots(slot, reply);
+  if (!Holds(host) && !Join(host, reply)) return false;
   // In a slot that moves, a key that is not here may be at the other end. Those that it has declared were here, in
   // the database that it started in.
   const auto presence = [&] {
-    const bool here = (db() == call_.caller.db && std::ranges::find(keys_, key) != keys_.end()) ||
-                      host.shard()->Find(db(), storage::Key(key, slot), storage::Shard::Touch::kNo) != nullptr;
+    const bool here =
+        (db() == call_.caller.db && std::ranges::find(keys_, key) != keys_.end()) ||
+        env_.locks->ShardOf(host)->Find(db(), storage::Key(key, slot), storage::Shard::Touch::kNo) != nullptr;
     return Routing::Presence{.missing = here ? 0u : 1u,
                              .existing = here ? 1u : 0u,
                              .other_database = UsesOtherDatabase({&spec, inner_.argv}, db(), *call_.config)};
   };
-  const Verdict verdict = host.state().gate.routing->Decide(slot, spec, call_.caller, /*multiple_keys=*/true,
-                                                            call_.config->cluster_allow_reads_when_down, presence);
+  const Verdict verdict = host.shared_state().gate.routing->Decide(
+      slot, spec, call_.caller, /*multiple_keys=*/true, call_.config->cluster_allow_reads_when_down, presence);
   if (verdict != Verdict::kServe) {
     if (Sharded(*call_.config) && verdict == Verdict::kMoved && slot != slot_)
       return RefuseOtherSlot(reply, ErrorOf(verdict), ExpectsWholeCluster());
     if (Sharded(*call_.config) && verdict != Verdict::kClosedDatabase) return Refuse(reply, ErrorOf(verdict));
-    host.state().gate.routing->WriteRedirect(verdict, slot, *call_.config, call_.caller, reply);
+    host.shared_state().gate.routing->WriteRedirect(verdict, slot, *call_.config, call_.caller, reply);
     return false;
   }
   if (slot != slot_) env_.executor->unit().beyond_slot = true;
@@ -251,12 +255,12 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
 }
 
 bool ScriptRun::Use(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply) {
-  if (!env_.locks->Holds(host) && !Join(host, reply)) return false;
+  if (!Holds(host) && !Join(host, reply)) return false;
   if ((spec.flags & kFlagWrite) != 0 && !MayWrite(spec, host, reply)) return false;
   if (scratch_ != nullptr && scratch_->index() != host.index) {
     return Refuse(reply, "ERR keys of several storage shards can only be debugged after SCRIPT DEBUG SYNC");
   }
-  inner_.shard = scratch_ != nullptr ? scratch_ : host.shard();
+  inner_.shard = scratch_ != nullptr ? scratch_ : env_.locks->ShardOf(host);
   return true;
 }
 
@@ -278,7 +282,7 @@ bool ScriptRun::Join(ShardHost& host, ReplyWriter* reply) {
                        call_.caller, {},
                        nullptr,      storage::kNoSlot,
                        false};
-  const bool held = host.state().holds.Holds(work);
+  const bool held = host.shared_state().holds.Holds(work);
   const bool waits = held || executor.Lags(host) || (work.may_write() && absl::IsUnavailable(executor.MayWrite(host)));
   // The checks of a script that starts with all shards can wait.
   const bool restarts = waits && restartable();
@@ -289,6 +293,13 @@ bool ScriptRun::Join(ShardHost& host, ReplyWriter* reply) {
   }
   executor.Join(host);
   return true;
+}
+
+bool ScriptRun::ExceedSlots(uint16_t slot, ReplyWriter* reply) {
+  if (restartable()) return Restart(ScriptRetry::kAllShards, reply);
+  // The proof leaves only a key of another node, which would be refused under any lock.
+  DCHECK(slot != storage::kNoSlot && env_.home->routing().state(slot) == SlotState::kForeign);
+  return RefuseOtherSlot(reply, ErrorOf(Verdict::kMoved), ExpectsWholeCluster());
 }
 
 bool ScriptRun::Restart(ScriptRetry with, ReplyWriter* reply) {

@@ -4,6 +4,8 @@
 // A script starts with the lock of its keys' storage shard, and locks others on first access. Before its first write,
 // it restarts instead of waiting for a lock. Afterwards it has to block, which only the holder of the cross-shard lock
 // may do. A script that may use other storage shards therefore takes that lock before its first write.
+//
+// A script that is proven to stay in the slots of its keys holds only those, and takes no further lock.
 #ifndef SKEIN_NODE_SCRIPTING_SCRIPT_RUN_H_
 #define SKEIN_NODE_SCRIPTING_SCRIPT_RUN_H_
 
@@ -71,6 +73,11 @@ class ScriptRun final : public ScriptHost {
   bool Use(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply);
   bool Join(ShardHost& host, ReplyWriter* reply);
 
+  bool Holds(const ShardHost& host) const {
+    return env_.locks->Holds(host) || env_.locks->shared().lane(host) != nullptr;
+  }
+  // Ends a command that needs more than the script's slot locks.
+  bool ExceedSlots(uint16_t slot, ReplyWriter* reply);
   bool restartable() const { return may_restart_ && !written_ && env_.outbox->spills() == spills_; }
   bool Restart(ScriptRetry with, ReplyWriter* reply);
 

@@ -20,7 +20,7 @@ enum ScriptFlag : uint8_t {
   kScriptCrossSlot = 16,
   kScriptUndeclared = 32,    // no shebang, so each command is checked when it is called
   kScriptNamesAllKeys = 64,  // its source names a command on all keys, such as DBSIZE
-  kScriptKeepsToKeys = 128,  // see UsesOnlyDeclaredKeys
+  kScriptKeepsToKeys = 128,  // see ScriptProof::keeps_to_keys
 };
 inline constexpr std::pair<std::string_view, ScriptFlag> kScriptFlagWords[] = {
     {"no-writes", kScriptNoWrites},

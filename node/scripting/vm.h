@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "node/api/key_reach.h"
 #include "node/resp/reply.h"
 
 namespace skein::node {
@@ -67,6 +68,7 @@ struct Routine {
   uint8_t flags = 0;  // ScriptFlag
   Code code;
   std::optional<std::string> description = {};
+  ScriptReach reach = ScriptReach::kAnything;
 };
 
 class Vm {

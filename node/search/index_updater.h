@@ -53,6 +53,7 @@ class IndexUpdater final : private storage::KeyObserver {
     std::vector<BeforeImage> images;
   };
 
+  bool MayObserve(std::string_view key) const override { return filter_.MayMatch(key); }
   void BeforeKeyChange(const storage::Key& key, const storage::Entry& entry) override {
     if (filter_.MayMatch(key.bytes)) Touch(key, entry, /*before=*/true);
   }

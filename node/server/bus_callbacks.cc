@@ -28,7 +28,7 @@ void DistributeTopology(const BusReceivers& node, const bus::TopologyPtr& topolo
   node.bus->SetTopology(topology);
   // The last loop to apply it tells the bus that no older topology is in use.
   const auto left = std::make_shared<std::atomic<uint32_t>>(node.loops->count());
-  node.loops->PostToAll([node, topology, left](LoopImpl& loop) {
+  node.loops->PostToAll([node, topology, left, pending = node.shared->shards.BeginGateChange()](LoopImpl& loop) {
     loop.home().ApplyTopology(topology);
     if (loop.index() == 0 && !loop.home().gate().starting) node.replication->OnTopology(topology);
     if (left->fetch_sub(1, std::memory_order_acq_rel) != 1) return;

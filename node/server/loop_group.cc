@@ -66,6 +66,7 @@ void LoopGroup::Stop() {
   PostToAll([](LoopImpl& loop) { loop.Stop(); });
   for (auto& loop : loops_) loop->events().threads().Join();
   watchdog_.reset();
+  if (count() != 0) at(0).shard_set().MergeLanes();
 }
 
 void LoopGroup::Destroy() {
@@ -94,7 +95,10 @@ bool LoopGroup::WhilePaused(const std::function<bool(LoopImpl&)>& ready, const s
     loop.ReleaseLocks();  // a script on another loop may be waiting for one
     rendezvous->Attend(is_ready, [&] { adopt(loop); });
   });
-  return rendezvous->Coordinate(change);
+  return rendezvous->Coordinate([&] {
+    at(0).shard_set().MergeLanes();
+    return change();
+  });
 }
 
 void LoopGroup::ResetStats() const {

@@ -24,7 +24,11 @@ LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& s
             {.catching_up = node->replication()->catching_up(), .replica = node->replication()->following()},
             [this] { return executor_.HasLease(); }),
       memory_(&loop_, &locks_, &home_),
-      upkeep_(&loop_, &locks_, &home_),
+      upkeep_(&loop_, &locks_, &home_,
+              [this](ShardHost& host) {
+                memory_.Tick(host);
+                replication_.Tick(host);
+              }),
       search_(&loop_, &locks_, &home_, &shared->search),
       meter_(&loop_, &outbox_, &shared->command_logs, &shared->hot_keys, &shared->client_health, FindCommand,
              [this](uint64_t id) -> const ClientState* {

@@ -63,6 +63,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
 
   EventLoop& events() { return loop_; }
   HomeShards& home() { return home_; }
+  const ShardSet& shard_set() const { return locks_.shards(); }
   Connections& connections() { return connections_; }
   CommitQueue& commits() { return commits_; }
   ReplyMeter& replies() { return meter_.replies(); }

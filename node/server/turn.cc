@@ -16,6 +16,7 @@ void LoopImpl::OnProgress() {
   commits_.CheckLogs();
   commits_.ReleaseDurable();
   replication_.OnProgress();
+  upkeep_.OnProgress();
   connections_.OnProgress();
 }
 

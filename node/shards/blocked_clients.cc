@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstring>
+#include <functional>
+#include <span>
 #include <thread>
 
 namespace skein::node {
@@ -27,6 +29,10 @@ bool ConnectionProbe::Cancel() {
 void BlockedClients::Filter::Count(uint32_t db, std::string_view key, int change) {
   uint8_t& count = counts_[PlaceOf(storage::KeySlot(db, key), key)];
   if (count != UINT8_MAX) count += change;
+}
+
+bool BlockedClients::Filter::MayHave(uint16_t slot) const {
+  return std::ranges::any_of(std::span(counts_).subspan(slot * kPlacesASlot, kPlacesASlot), std::identity());
 }
 
 const std::string& BlockedClients::NameOf(uint32_t db, std::string_view key) const {

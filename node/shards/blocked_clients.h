@@ -89,6 +89,11 @@ class BlockedClients {
   size_t keys() const { return queues_.size(); }
   // Keys whose deletion wakes a client.
   size_t KeysAwaitedForAnyChange() const;
+  bool any_awaits_any_change() const { return untyped_ != 0; }
+  // Returns false only if no client waits for this key in any database, or without a key, for any key of the slot.
+  bool MayAwait(uint16_t slot, std::optional<std::string_view> key) const {
+    return !empty() && (key.has_value() ? awaited_.MayHave(slot, *key) : awaited_.MayHave(slot));
+  }
 
   void Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited);
   // Removes and returns the client; null if it is not blocked.
@@ -127,6 +132,7 @@ class BlockedClients {
    public:
     void Count(uint32_t db, std::string_view key, int change);
     bool MayHave(uint16_t slot, std::string_view key) const { return counts_[PlaceOf(slot, key)] != 0; }
+    bool MayHave(uint16_t slot) const;
 
    private:
     static constexpr size_t kPlacesASlot = 4;

@@ -19,13 +19,13 @@ namespace {
 
 // During CLIENT PAUSE a read hides an expired key instead of deleting it, as on a replica. This ends that.
 void RestoreExpiry(ShardHost& host) {
-  host.shard()->expiration().set_enabled(host.state().gate.expires_keys() && !host.state().frozen);
+  host.shard()->expiration().set_enabled(host.shared_state().gate.expires_keys() && !host.shared_state().frozen);
 }
 
 // Under write-commit quorum, a read must be able to log the deletion of what it finds expired.
 bool AwaitsRoomForExpiry(const ShardWork& work, ShardHost& host) {
-  if (!host.state().gate.routing->governs()) return false;
-  const storage::Shard& shard = *host.shard();
+  if (!host.shared_state().gate.routing->governs()) return false;
+  const storage::Shard& shard = host.shared_shard();
   return !work.may_write() && shard.snapshots().overfull() &&
          shard.ExpiringKeyCount(work.caller.db) + shard.PartlyExpiringKeyCount(work.caller.db) != 0;
 }
@@ -104,8 +104,10 @@ Executor::Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, Ho
       api_(api),
       node_(node),
       locks_(locks),
+      shared_(locks->shared()),
       home_(home),
       memory_(memory),
+      lane_memory_(loop, locks, home, memory),
       meter_(meter),
       cluster_(loop->config().cluster_enabled),
       sharded_(Sharded(loop->config())) {}
@@ -119,9 +121,17 @@ bool Executor::CheckLease() {
   return true;
 }
 
+// Other loops keep changing what the log's answer depends on, so it is asked only once for a batch. A snapshot is asked
+// before each write, because a small command can make it copy large values.
+bool Executor::CheckLog(ShardLane& lane) {
+  const bool has_room = lane.host().shared_shard().MayWrite().ok();
+  lane.checked().log = has_room && !lane.host().snapshot_running();
+  return has_room;
+}
+
 bool Executor::Outdated(ShardHost& host, uint16_t slot) const {
   const bus::TopologyPtr newest = node_->topology();
-  const bus::Topology* const known = host.state().gate.routing->topology();
+  const bus::Topology* const known = host.shared_state().gate.routing->topology();
   if (newest == nullptr || known == nullptr) return false;
   if (known->me().primary && !newest->me().primary) return true;
   if (!sharded_) slot = 0;
@@ -130,13 +140,13 @@ bool Executor::Outdated(ShardHost& host, uint16_t slot) const {
 
 absl::Status Executor::MayWrite(ShardHost& host) const {
   absl::Status room = MayLog(host);
-  if (host.shard()->writes_held() && room.ok()) [[unlikely]]
-    return host.state().gate.guard.reshaping ? room : host.shard()->MayWrite();
+  if (host.shared_shard().writes_held() && room.ok()) [[unlikely]]
+    return host.shared_state().gate.guard.reshaping ? room : host.shared_shard().MayWrite();
   return room;
 }
 
 absl::Status Executor::MayLog(ShardHost& host) const {
-  const ShardHost::State& state = host.state();
+  const ShardHost::State& state = host.shared_state();
   // Nothing waits for room that will not come: the guard refuses it.
   if (state.gate.guard.reshaping) [[unlikely]]
     return absl::OkStatus();
@@ -144,7 +154,7 @@ absl::Status Executor::MayLog(ShardHost& host) const {
     return absl::UnavailableError("frozen");
   if (saver_ != nullptr && saver_->refuses_writes()) [[unlikely]]
     return absl::FailedPreconditionError(saver_->refusal());
-  return host.shard()->MayEvict();
+  return host.shared_shard().MayEvict();
 }
 
 Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
@@ -163,21 +173,21 @@ Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
   };
   add({work.spec, work.argv});
   std::ranges::for_each(work.queued, add);
-  storage::Shard& shard = *host.shard();
+  storage::Shard& shard = *locks_->ShardOf(host);
   shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
   for (const auto& key : keys) {
     const bool here = shard.Find(key.first, storage::Key(key.second, work.slot), storage::Shard::Touch::kNo) != nullptr;
     ++(here ? found.existing : found.missing);
     found.one_key = found.one_key && key == keys.front();
   }
-  PointOf(host, work.slot, shard.End(), /*write=*/false);
+  PointOf(host, work.slot, EndRecord(host), /*write=*/false);
   return found;
 }
 
 RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
   const CommandSpec& spec = *work.judged_as;
   const Config& config = loop_->config();
-  const WriteGate &own = home_->gate(), &gate = host.state().gate;
+  const WriteGate &own = home_->gate(), &gate = host.shared_state().gate;
   const bool write = (spec.flags & kFlagWrite) != 0;
   if (own.starting || gate.starting) {
     reply->Error(kLoading);
@@ -205,7 +215,7 @@ RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyW
   if ((write && !HasLease()) || (work.may_write() && locks_->shards().any_held_long() && Outdated(host, work.slot))) {
     return gate.Refuse(Verdict::kDown, work.slot, work.caller, config, reply);
   }
-  if (!write && !host.loading() && gate.AwaitsCopy(*host.shard(), slot)) {
+  if (!write && !host.loading() && gate.AwaitsCopy(host.shared_shard(), slot)) {
     reply->Error(kStandbyLacksSlot);
     return RefusalKind::kOther;
   }
@@ -216,36 +226,50 @@ RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyW
 }
 
 inline bool Executor::EnterShard(ShardHost& host) {
-  ShardHost::State& state = host.state();
-  if (state.last_command_ms != loop_->now_mono_ms()) state.last_command_ms = loop_->now_mono_ms();
+  const ShardHost::State& state = host.shared_state();
+  if (shared_.active()) {
+    shared_.lane(host)->NoteCommand(loop_->now_mono_ms());
+  } else if (state.last_command_ms != loop_->now_mono_ms()) {
+    host.state().last_command_ms = loop_->now_mono_ms();
+  }
   return state.gate.changes == home_->gate().changes && state.gate.Open() && !state.holds.any() && !state.frozen;
 }
 
+bool Executor::LoopAdmitsRun() const {
+  return !loop_->paused() && !meter_->has_monitors() && !meter_->hot_keys().active();
+}
+
 bool Executor::AdmitsRun() {
-  if (loop_->paused() || meter_->has_monitors() || meter_->hot_keys().active()) return false;
-  return std::ranges::all_of(locks_->held(), [this](ShardHost* host) {
-    const ShardHost::State& state = host->state();
-    const Routing& routing = *state.gate.routing;
-    // The last condition rules out AwaitsRoomForExpiry.
-    return EnterShard(*host) && routing.topology() == home_->routing().topology() && state.slot_stats == nullptr &&
-           !(routing.governs() && host->snapshot_running());
-  });
+  return LoopAdmitsRun() && std::ranges::all_of(locks_->held(), [this](ShardHost* host) { return AdmitsRun(*host); });
+}
+
+bool Executor::AdmitsRun(ShardHost& host) {
+  const ShardHost::State& state = host.shared_state();
+  const Routing& routing = *state.gate.routing;
+  // The last condition rules out AwaitsRoomForExpiry.
+  return EnterShard(host) && routing.topology() == home_->routing().topology() && state.slot_stats == nullptr &&
+         !(routing.governs() && host.snapshot_running());
+}
+
+bool Executor::IsPlain(ShardHost& host, uint16_t slot, uint32_t db) {
+  return EnterShard(host) && slot != storage::kNoSlot && home_->gate().Open(slot) &&
+         home_->routing().ServesDatabase(db) && host.shared_state().gate.routing->Plain(slot);
 }
 
 inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
+  if (shared_.active() && work.may_write()) return {WorkResult::kRan};  // see AdmitsWrite
   // What the checks would find of nearly every command.
-  const bool usual = EnterShard(host) && work.slot != storage::kNoSlot && home_->gate().Open(work.slot) &&
-                     home_->routing().ServesDatabase(work.caller.db) && host.state().gate.routing->Plain(work.slot) &&
-                     !AwaitsRoomForExpiry(work, host) &&
+  const bool usual = IsPlain(host, work.slot, work.caller.db) && !AwaitsRoomForExpiry(work, host) &&
                      (!work.may_write() || (memory_->HasSpareRoom(host) && TakesWrite(host) &&
                                             (work.queued.empty() || !storage::IsAddressSpaceLimited())));
   return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
 }
 
 ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
-  if (Lags(host) || host.state().holds.Holds(work) || AwaitsRoomForExpiry(work, host)) return {WorkResult::kNoRoom};
+  if (Lags(host) || host.shared_state().holds.Holds(work) || AwaitsRoomForExpiry(work, host))
+    return {WorkResult::kNoRoom};
   // A read could not be confirmed once the successor is elected.
-  if (host.state().frozen && host.state().gate.routing->governs() &&
+  if (host.shared_state().frozen && host.shared_state().gate.routing->governs() &&
       (work.slot != storage::kNoSlot || Searches(work))) {
     return {WorkResult::kNoRoom};
   }
@@ -255,7 +279,7 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
   absl::Status room;
   if (work.may_write()) room = MayLog(host);
   // FLUSHALL and its like append little, so only a freeze holds them up.
-  if (absl::IsUnavailable(room) && work.spec->scope == Scope::kAllShards && !host.state().frozen)
+  if (absl::IsUnavailable(room) && work.spec->scope == Scope::kAllShards && !host.shared_state().frozen)
     room = absl::OkStatus();
   if (absl::IsUnavailable(room)) return {WorkResult::kNoRoom};
   ShardIndexes& indexes = locks_->shards().indexes();
@@ -282,18 +306,25 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
 
 // ---- Single commands
 
+storage::Lsn Executor::EndRecord(ShardHost& host) {
+  const storage::Lsn end = locks_->ShardOf(host)->End();
+  if (end == 0 || !shared_.active()) return end;
+  shared_.Append();
+  return shared_.lane(host)->end();
+}
+
 ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting,
                         ValueReferences* references) {
   if (const ShardDone admitted = Admit(work, host, reply); admitted.how != WorkResult::kRan) [[unlikely]]
     return admitted;
   if (waiting == nullptr || waiting->written.empty()) meter_->Show(*work.spec, work.caller, work.argv);
   Call call = CallOf(*work.spec, work.argv, reply, work.caller);
-  call.shard = host.shard();
+  call.shard = locks_->ShardOf(host);
   call.first_key = work.first_key;
   call.further_keys = work.further_keys;
   call.waiting = waiting;
   call.references = references;
-  SlotStats* const slot_stats = work.slot != storage::kNoSlot ? host.state().slot_stats.get() : nullptr;
+  SlotStats* const slot_stats = work.slot != storage::kNoSlot ? host.shared_state().slot_stats.get() : nullptr;
   const uint64_t began = slot_stats != nullptr ? ReadCycles() : 0;
   const size_t start = reply->buffer()->size();
   const bool may_write = work.may_write();
@@ -306,16 +337,17 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   sharded_ ? RunConfined(call, work.slot) : work.spec->run(call);
   if (call.caller.tracks) [[unlikely]]
     TrackReads(call, host);
-  const storage::Lsn end = call.shard->End();
+  const storage::Lsn end = EndRecord(host);
   if (hides) [[unlikely]]
     RestoreExpiry(host);
   if (slot_stats != nullptr) [[unlikely]] {
     slot_stats->Count(work.slot,
                       {ReadCycles() - began, SlotStats::WireSize(work.argv), reply->buffer()->size() - start});
   }
-  if (may_write) memory_->AfterWrite(host);
+  if (may_write) AfterWrite(host);
   const bool whole = work.whole || SpansSlots(*work.spec, work.multiple_keys);
   const bool waits = waiting != nullptr && waiting->awaited.has_value();
+  if (!waits || !shared_.active()) CountLocked(1);
   return {waits ? WorkResult::kWaits : WorkResult::kRan, RefusalKind::kNone,
           PointOf(host, whole ? storage::kNoSlot : work.slot, end, may_write)};
 }
@@ -324,7 +356,8 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
 
 ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const> hosts, ReplyWriter* reply) {
   DCHECK(unit_.hosts.empty());
-  if (saver_ != nullptr && saver_->unit_gate().closed() && MayWriteToSeveral(work, hosts.size())) [[unlikely]]
+  if (saver_ != nullptr && saver_->unit_gate().closed() && !shared_.active() && MayWriteToSeveral(work, hosts.size()))
+      [[unlikely]]
     return {WorkResult::kNoRoom};
   ShardHost* const keyed = work.slot != storage::kNoSlot ? &locks_->shards().OfSlot(work.slot) : nullptr;
   // A redirection comes before any other refusal.
@@ -339,10 +372,11 @@ ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const>
   unit_.now_ms = loop_->now_unix_ms();
   unit_.may_write = work.may_write();
   unit_.beyond_slot = unit_.uses_libraries = false;
-  unit_.over_memory =
-      (work.judged_as->flags & kFlagMayReplicate) != 0 && !memory_->HasRoom(keyed != nullptr ? *keyed : *hosts.front());
+  CountLocked(1);
+  unit_.over_memory = !shared_.active() && (work.judged_as->flags & kFlagMayReplicate) != 0 &&
+                      !memory_->HasRoom(keyed != nullptr ? *keyed : *hosts.front());
   for (ShardHost* host : hosts) Join(*host);
-  if (keyed != nullptr && keyed->state().slot_stats != nullptr) {
+  if (keyed != nullptr && keyed->shared_state().slot_stats != nullptr) {
     unit_.timed = {ReadCycles(), reply->buffer(), reply->buffer()->size()};
   }
   return done;
@@ -351,7 +385,7 @@ ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const>
 void Executor::Join(ShardHost& host) {
   if (loop_->paused() && !unit_.may_write) [[unlikely]]
     host.shard()->expiration().set_enabled(false);
-  host.shard()->Begin(unit_.now_ms, unit_.may_write);
+  locks_->ShardOf(host)->Begin(unit_.now_ms, unit_.may_write);
   unit_.hosts.push_back(&host);
 }
 
@@ -360,19 +394,19 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
   if (unit_.hosts.size() > 1 && unit_.may_write) TieRecords(unit_.hosts, locks_->shards().count());
   LogPoints points;
   for (ShardHost* host : unit_.hosts) {
-    const storage::Lsn end = host->shard()->End();
-    RestoreExpiry(*host);
+    const storage::Lsn end = EndRecord(*host);
+    if (!shared_.active()) RestoreExpiry(*host);
     const bool keyed = work.slot != storage::kNoSlot && &locks_->shards().OfSlot(work.slot) == host;
     const bool write = (work.judged_as->flags & kFlagWrite) != 0 || (unit_.may_write && end != 0);
     points.push_back(PointOf(*host, keyed && !whole ? work.slot : storage::kNoSlot, end, write));
     points.back().read_only = !unit_.may_write;
-    host->PublishLibraries();  // before any lock is released
-    if (unit_.may_write) memory_->AfterWrite(*host);
-    if (!keyed || !unit_.timed.has_value() || host->state().slot_stats == nullptr) continue;
+    if (!shared_.active()) host->PublishLibraries();  // before any lock is released
+    if (unit_.may_write) AfterWrite(*host);
+    if (!keyed || !unit_.timed.has_value() || host->shared_state().slot_stats == nullptr) continue;
     const Unit::Timed& timed = *unit_.timed;
     const SlotUse use{ReadCycles() - timed.began, work.request_bytes(),
                       timed.reply->size() - std::min(timed.reply->size(), timed.start)};
-    host->state().slot_stats->Count(work.slot, use);
+    host->shared_state().slot_stats->Count(work.slot, use);
   }
   const ShardHost& libraries = locks_->shards().at(storage::kLibraryShard);
   if (unit_.uses_libraries && gating_ && home_->gate().is_primary() &&
@@ -432,7 +466,7 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
 void Executor::ForEachShard(absl::FunctionRef<void(storage::Shard&, const SlotStats*)> fn) {
   for (ShardHost* host : locks_->shards().hosts()) {
     if (unit_.hosts.empty()) host->shard()->Begin(loop_->now_unix_ms(), /*admitted=*/false);
-    fn(*host->shard(), host->state().slot_stats.get());
+    fn(*host->shard(), host->shared_state().slot_stats.get());
     if (unit_.hosts.empty())
       observed_.push_back(PointOf(*host, storage::kNoSlot, host->shard()->End(), /*write=*/false));
   }

@@ -1,5 +1,5 @@
 // Runs all commands that access storage shards: makes the admission checks in order, and determines what the reply must
-// wait for. The caller must be on the loop's thread and hold the shards' locks.
+// wait for. The caller must be on the loop's thread and hold the shards' locks, or in shared mode those of the slots.
 //
 // A single command uses Run. A unit (a transaction, a script, or a command on all shards) is admitted once, and then
 // runs its commands between BeginUnit and EndUnit, with one clock and one log record for each shard.
@@ -19,6 +19,7 @@
 #include "node/api/node.h"
 #include "node/runtime/event_loop.h"
 #include "node/shards/home_shards.h"
+#include "node/shards/lane_memory.h"
 #include "node/shards/memory_limit.h"
 #include "node/shards/shard_locks.h"
 #include "node/shards/shard_work.h"
@@ -59,18 +60,42 @@ class Executor {
   bool AdmitsRun();
   // Whether a shard that has passed AdmitsRun also accepts a write now, provided that there is memory for the write.
   bool TakesWrite(ShardHost& host) {
-    return !locks_->shards().any_held_long() && HasLease() && (saver_ == nullptr || !saver_->refuses_writes()) &&
-           host.HasRoomForRecords() &&
-           (!storage::IsAddressSpaceLimited() ||
-            (!storage::IsAddressSpaceLow() && locks_->shards().indexes().counted_bytes() == 0));
+    return !locks_->shards().any_held_long() && NodeTakesWrites() && host.HasRoomForRecords();
   }
-  // The first key of `call` must be set.
-  void RunAdmitted(Call& call, ShardHost& host, bool multiple_keys, bool write, LogPoint* point) {
-    const uint16_t slot = call.first_key->slot;
-    call.shard = host.shard();
+  // Returns the result of Shard::End. The shard and first key of `call` must be set.
+  storage::Lsn RunAdmitted(Call& call, bool write) {
     call.shard->Begin(loop_->now_unix_ms(), write);
-    sharded_ ? RunConfined(call, slot) : call.spec->run(call);
-    FindPoint(host, SpansSlots(*call.spec, multiple_keys) ? storage::kNoSlot : slot, call.shard->End(), write, point);
+    sharded_ ? RunConfined(call, call.first_key->slot) : call.spec->run(call);
+    return call.shard->End();
+  }
+  // The slot to pass to FindPoint for such a command.
+  uint16_t SlotOfPoint(const CommandSpec& spec, uint16_t slot, bool multiple_keys) const {
+    return SpansSlots(spec, multiple_keys) ? storage::kNoSlot : slot;
+  }
+  // Like PointOf, but fills in `point` directly, because copying a structure whose fields have just been written stalls
+  // the processor.
+  void FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end, bool write, LogPoint* point);
+
+  // ---- Shared mode
+  // A write is admitted before it locks its slots, because admission may evict. If these return false, the write needs
+  // the exclusive lock, under which it may be refused or postponed. TakesWrite is for a lane that has passed AdmitsRun.
+  bool AdmitsWrite(ShardLane& lane, uint16_t slot, uint32_t db) {
+    return IsPlain(lane.host(), slot, db) && TakesWrite(lane, slot);
+  }
+  bool AdmitsRun(ShardLane& lane) {
+    return lane.checked().run || (lane.checked().run = LoopAdmitsRun() && AdmitsRun(lane.host()));
+  }
+  bool TakesWrite(ShardLane& lane, uint16_t slot) {
+    return (lane.checked().log || CheckLog(lane)) && NodeTakesWrites() &&
+           !(locks_->shards().any_held_long() && Outdated(lane.host(), slot)) && lane_memory_.BeforeWrite(lane);
+  }
+  void AfterWrite(ShardLane& lane) { lane_memory_.AfterWrite(lane); }
+  // Calls Shard::End in either mode, and returns the end of the record, or 0 if there is none.
+  storage::Lsn EndRecord(ShardHost& host);
+  // Counts commands, transactions or scripts for the mode in which they have run.
+  void CountLocked(uint64_t commands) {
+    (shared_.active() ? loop_->stats().slot_lock_commands : loop_->stats().exclusive_lock_commands) += commands;
+    storage::NoteLockStep(storage::LockStep::kCommands, commands);
   }
 
   // ---- Units
@@ -111,7 +136,7 @@ class Executor {
   RefusalKind CheckServes(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
   // Whether the shard has yet to learn of a topology or role that this loop has already shown to clients.
   bool Lags(ShardHost& host) const {
-    return host.state().gate.changes < home_->gate().changes && !locks_->shards().any_held_long();
+    return host.shared_state().gate.changes < home_->gate().changes && !locks_->shards().any_held_long();
   }
   // Whether a write may start: OK, Unavailable (wait for room) or FailedPrecondition (the error for the client).
   absl::Status MayWrite(ShardHost& host) const;
@@ -129,9 +154,17 @@ class Executor {
 
  private:
   bool CheckLease();
-  // Like PointOf, but fills in `point` directly, because copying a structure whose fields have just been written stalls
-  // the processor.
-  void FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end, bool write, LogPoint* point);
+  static bool CheckLog(ShardLane& lane);
+  bool NodeTakesWrites() {
+    return HasLease() && (saver_ == nullptr || !saver_->refuses_writes()) &&
+           (!storage::IsAddressSpaceLimited() ||
+            (!storage::IsAddressSpaceLow() && locks_->shards().indexes().counted_bytes() == 0));
+  }
+  bool LoopAdmitsRun() const;
+  bool AdmitsRun(ShardHost& host);
+  // Whether the role and the topology let the shard serve the slot without further checks.
+  bool IsPlain(ShardHost& host, uint16_t slot, uint32_t db);
+  void AfterWrite(ShardHost& host) { shared_.active() ? AfterWrite(*shared_.lane(host)) : memory_->AfterWrite(host); }
   // Outside of a sharded cluster, the keys of one command may be in any slots, as may those of SORT's patterns.
   bool SpansSlots(const CommandSpec& spec, bool multiple_keys) const {
     return !sharded_ && (multiple_keys || (spec.flags & kFlagMovableKeys) != 0);
@@ -148,8 +181,10 @@ class Executor {
   Loop* const api_;
   Node* const node_;
   ShardLocks* const locks_;
+  SharedLocks& shared_;
   HomeShards* const home_;
   MemoryLimit* const memory_;
+  LaneMemory lane_memory_;
   CommandMeter* const meter_;
   const bool cluster_, sharded_;
   const storage::Saver* saver_ = nullptr;
@@ -162,12 +197,16 @@ class Executor {
 inline void Executor::FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end, bool write, LogPoint* point) {
   *point = {.shard = host.index, .write = write, .wrote = end, .read_only = !write};
   if (host.log() == nullptr || (end == 0 && !gating_)) return;
-  ShardHost::State& state = host.state();
-  storage::Lsn& last = slot == storage::kNoSlot ? state.whole : state.slots[slot / locks_->shards().count()];
-  if (end != 0) last = end;
+  const ShardHost::State& state = host.shared_state();
+  const bool whole = slot == storage::kNoSlot;
+  const size_t local = host.LocalOf(slot);
+  // In shared mode, ShardHost::AppendStaged has done this.
+  if (end != 0 && !shared_.active()) (whole ? host.state().whole : host.state().slots[local]) = end;
   point->fenced = state.gate.routing->governs();
   if (!gating_) return;
-  point->need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
+  point->need = !whole             ? std::max(storage::LoadShared(state.slots[local]), state.whole)
+                : shared_.active() ? host.end()
+                                   : host.log()->end();
   // A key can predate an in-memory log, and so have no LSN. A read of that key must still be confirmed.
   if (point->fenced && point->need == 0) point->need = 1;
 }

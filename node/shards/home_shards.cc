@@ -106,7 +106,7 @@ void HomeShards::ApplyTopology(bus::TopologyPtr topology) {
   for (ShardHost* host : hosts_) {
     ShardHost::State& state = host->state();
     if (LosesSlots(*before, routing(), host->index, locks_->shards().count())) host->InvalidateAll();
-    state.watched.KeepSlots([this](uint16_t slot) { return routing().state(slot) != SlotState::kForeign; });
+    host->watched().KeepSlots([this](uint16_t slot) { return routing().state(slot) != SlotState::kForeign; });
     host->PublishUnservedKeys(routing());
     if (state.slot_stats == nullptr || !now.me().primary) continue;
     for (uint32_t slot = host->index; slot < storage::kSlots; slot += locks_->shards().count()) {

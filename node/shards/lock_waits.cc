@@ -10,7 +10,8 @@ bool LockWaits::BehindLongHold(const Wait& wait) {
 }
 
 bool LockWaits::BehindOwnScript(const Wait& wait) const {
-  return std::ranges::any_of(wait.needs, [this](const Need& need) { return need.lock->holder() == loop_; });
+  return std::ranges::any_of(
+      wait.needs, [this](const Need& need) { return need.lock->holder() == loop_ || need.lock->SharedLongBy(loop_); });
 }
 
 bool LockWaits::NeedsPolling() const {
@@ -23,8 +24,8 @@ bool LockWaits::NeedsPolling() const {
 
 LoopSet LockWaits::Set(const Wait& wait, Need& need, Reserved reserved) const {
   const bool had = std::exchange(need.reserved, reserved) != Reserved::kNo, has = reserved != Reserved::kNo;
-  if (has && !had) need.lock->Reserve(loop_, wait.ticket);
-  return had && !has ? need.lock->CancelReservation(loop_, wait.ticket) : 0;
+  if (has && !had) need.lock->Reserve(loop_, wait.ticket, wait.goal != kShared);
+  return had && !has ? need.lock->CancelReservation(loop_, wait.ticket, wait.goal != kShared) : 0;
 }
 
 LoopSet LockWaits::Cancel(Wait& wait) const {
@@ -45,12 +46,14 @@ LoopSet LockWaits::ReserveOnlyLongHolds(Wait& wait) {
   return wake;
 }
 
-LoopSet LockWaits::OnFailure(std::span<ShardLock* const> locks, int64_t now, bool after_script) {
-  auto wait = std::ranges::find_if(
-      waits_, [locks](const Wait& other) { return std::ranges::equal(other.needs, locks, {}, &Need::lock); });
+LoopSet LockWaits::OnFailure(std::span<ShardLock* const> locks, int64_t now, bool after_script, uint32_t goal) {
+  auto wait = std::ranges::find_if(waits_, [&](const Wait& other) {
+    return other.goal == goal && std::ranges::equal(other.needs, locks, {}, &Need::lock);
+  });
   if (wait == waits_.end()) {
     waits_.emplace_back();
     wait = waits_.end() - 1;
+    wait->goal = goal;
     wait->ticket = static_cast<uint64_t>(now);
     for (ShardLock* lock : locks) wait->needs.push_back({lock});
   }
@@ -74,21 +77,36 @@ LoopSet LockWaits::OnFailure(std::span<ShardLock* const> locks, int64_t now, boo
 
 void LockWaits::OnTaken(const ShardLock& lock, bool in_script) {
   const auto held = [this](const Need& need) { return need.lock->holder() == loop_; };
-  const auto reserved = [](const Need& need) { return need.reserved != Reserved::kNo; };
   for (Wait& wait : waits_) {
     if (wait.failed_at == 0 || wait.needs.back().lock != &lock || !std::ranges::all_of(wait.needs, held)) continue;
-    if (wait.after_script && in_script) continue;
-    wait.failed_at = 0;
-    // Queued scripts renew their waits during every other script, so each must use up its ticket.
-    if (wait.after_script) {
-      Cancel(wait);
-      wait.needs.clear();
-    }
-    if (std::ranges::none_of(wait.needs, reserved) || ++wait.turns > kShortTurns) continue;
-    wait.failing_since = 0;
-    Cancel(wait);
+    if (!wait.after_script || !in_script) OnSuccess(wait);
   }
   std::erase_if(waits_, [](const Wait& wait) { return wait.needs.empty(); });
+}
+
+void LockWaits::OnShared(const ShardLock& lock, uint32_t goal, LoopSet* wake) {
+  for (Wait& wait : waits_) {
+    const Need& need = wait.needs.front();
+    if (wait.failed_at == 0 || wait.needs.size() != 1 || need.lock != &lock) continue;
+    // A command that has waited for exclusive mode may not need it any more. Its turn must not keep the lock closed.
+    const bool uses_turn = wait.goal == kExclusive && need.reserved != Reserved::kNo && lock.FreeFor(loop_);
+    if (wait.goal == goal || uses_turn) *wake |= OnSuccess(wait);
+  }
+  std::erase_if(waits_, [](const Wait& wait) { return wait.needs.empty(); });
+}
+
+LoopSet LockWaits::OnSuccess(Wait& wait) {
+  wait.failed_at = 0;
+  // Queued scripts renew their waits during every other script, so each must use up its ticket.
+  if (wait.after_script) {
+    const LoopSet wake = Cancel(wait);
+    wait.needs.clear();
+    return wake;
+  }
+  const auto reserved = [](const Need& need) { return need.reserved != Reserved::kNo; };
+  if (std::ranges::none_of(wait.needs, reserved) || ++wait.turns > kShortTurns) return 0;
+  wait.failing_since = 0;
+  return Cancel(wait);
 }
 
 void LockWaits::BeginRound() {

@@ -31,6 +31,10 @@ class LockWaits {
   // The number of successes that end a wait's reservations at once.
   static constexpr uint32_t kShortTurns = 2;
 
+  // What a wait is for: exclusive mode, shared mode, or else the slot with that number. A wait for a slot reserves the
+  // whole lock, so that the slot becomes free.
+  static constexpr uint32_t kExclusive = UINT32_MAX, kShared = kExclusive - 1;
+
   explicit LockWaits(uint32_t loop) : loop_(loop) {}
 
   bool empty() const { return waits_.empty(); }
@@ -39,8 +43,11 @@ class LockWaits {
 
   // `locks` are in the order in which they are taken. The loop has released those that it got.
   // `after_script`: the work also waits for the end of the loop's script.
-  LoopSet OnFailure(std::span<ShardLock* const> locks, int64_t now, bool after_script = false);
+  LoopSet OnFailure(std::span<ShardLock* const> locks, int64_t now, bool after_script = false,
+                    uint32_t goal = kExclusive);
   void OnTaken(const ShardLock& lock, bool in_script = false);
+  // The loop has got shared mode or a slot.
+  void OnShared(const ShardLock& lock, uint32_t goal, LoopSet* wake);
 
   // All work that was put aside is retried between these two.
   void BeginRound();
@@ -55,6 +62,7 @@ class LockWaits {
   };
   struct Wait {
     absl::InlinedVector<Need, 4> needs;
+    uint32_t goal = kExclusive;
     uint64_t ticket = 0;
     int64_t failing_since = 0;  // the first failure after the last turn; 0: none
     int64_t failed_at = 0;      // 0: the last attempt succeeded
@@ -66,6 +74,7 @@ class LockWaits {
   static bool BehindLongHold(const Wait& wait);
   // The loop is in the middle of a script that holds one of the locks.
   bool BehindOwnScript(const Wait& wait) const;
+  LoopSet OnSuccess(Wait& wait);
   LoopSet ReserveOnlyLongHolds(Wait& wait);
   LoopSet Set(const Wait& wait, Need& need, Reserved reserved) const;
   LoopSet Cancel(Wait& wait) const;

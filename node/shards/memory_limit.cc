@@ -6,7 +6,7 @@
 
 #include "node/api/memory_account.h"
 #include "node/runtime/loops.h"
-#include "node/util/random.h"
+#include "node/shards/eviction_surveys.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/backlog.h"
 
@@ -16,21 +16,17 @@ namespace {
 // A time slice, and how many keys go between two looks at the clock.
 constexpr int64_t kMostNanos = 500'000;
 constexpr uint64_t kStepKeys = 16;
-// What is made beyond the need, so that not every write has to make some.
-constexpr uint64_t kSpare = 4096, kSmallQuota = 4 * kSpare;
-// The part of the limit that is "near" it, and the most by which all shards together grow before somebody looks again.
-constexpr uint64_t kNear = 8, kUnseen = 64;
+constexpr uint64_t kSmallQuota = 4 * kSparePerShard;
+// The part of the limit that is "near" it.
+constexpr uint64_t kNear = 8;
 // The quota of a round in which shards only sample their keys.
 constexpr uint64_t kOnlySurvey = 1;
 constexpr uint64_t kRetryMs = 1;
 // How far below the limit eviction between batches begins, and for how long after the last eviction.
 constexpr uint64_t kMaxLead = 64 << 10, kLeadShare = 256;
 constexpr int64_t kAheadMs = 10;
-// Too little to make any write wait, even in all shards together.
-constexpr uint64_t kSmallAofBuffer = 16 << 10;
 
 bool InRound(ShardHost* host) { return host->memory().quota.load(std::memory_order_acquire) != 0; }
-bool MayEvict(ShardHost* host) { return host->memory().may_evict.load(std::memory_order_acquire); }
 bool IsNear(uint64_t used, uint64_t limit) { return limit != 0 && used > limit - limit / kNear; }
 
 // The growth that no eviction has made up for, including that of writes since the last MakeRoom.
@@ -39,29 +35,13 @@ uint64_t Unpaid(ShardHost& host) {
   return host.state().unpaid + entry_bytes - std::min(host.state().entry_bytes, entry_bytes);
 }
 
-// Identifies the scale of the scores. 0: nothing is evicted.
-uint32_t PolicyCode(const Config& config) {
-  const storage::EvictionRule rule = config.eviction_rule();
-  if (config.maxmemory == 0 || rule.first == storage::EvictionRule::First::kNone) return 0;
-  return static_cast<uint32_t>(rule.first) * 2 + (rule.only_expiring ? 1 : 0);
-}
-
 }  // namespace
 
 void MemoryLimit::Publish(ShardHost& host) {
   const MemoryAccount account = MemoryAccount::Of(*host.shard());
-  // A log that has failed refuses its own writes. Those of other shards must not wait for it.
-  const bool log_failed = account.aof_buffer > kSmallAofBuffer && absl::IsFailedPrecondition(host.log()->MayWrite());
   ShardHost::MemoryUse& use = host.memory();
   use.unpaid.store(Unpaid(host), std::memory_order_relaxed);
-  use.pinned.store(account.replica_lag, std::memory_order_relaxed);
-  use.aof_buffer.store(log_failed ? 0 : account.aof_buffer, std::memory_order_relaxed);
-  // Snapshots write large values last, so a single one would otherwise hold writes until the end.
-  use.snapshot_retained.store(account.snapshot_retained - account.largest_retained, std::memory_order_relaxed);
-  use.lazy_free.store(account.lazy_free, std::memory_order_relaxed);
-  const storage::Backlog* const backlog = host.log() == nullptr ? nullptr : host.log()->backlog();
-  const uint64_t full_backlog = backlog == nullptr ? 0 : backlog->limit() + storage::Backlog::kBlockSize;
-  use.backlog_growth.store(full_backlog - std::min(full_backlog, account.backlog), std::memory_order_relaxed);
+  host.PublishTransient(account);
   use.has_evicted.store(host.shard()->eviction().evicted_keys() != 0, std::memory_order_relaxed);
   use.used.store(account.counted(), std::memory_order_release);
 }
@@ -75,12 +55,12 @@ bool MemoryLimit::NearLimit() const {
   return IsNear(all, loop_->config().maxmemory);
 }
 
-MemoryLimit::Overflow MemoryLimit::PublishedOverflow() const {
+MemoryLimit::Overflow MemoryLimit::PublishedOverflow(const ShardHost& written) const {
   uint64_t aof_buffer = 0, retained = 0, lazy_free = 0;
   const bool long_holds = shards_.any_held_long();
   for (ShardHost* host : shards_.hosts()) {
     // Writes to other shards must not wait for a script.
-    if (long_holds && host->lock().held_long()) continue;
+    if (long_holds && host != &written && host->lock().held_long()) continue;
     aof_buffer += host->memory().aof_buffer.load(std::memory_order_relaxed);
     retained += host->memory().snapshot_retained.load(std::memory_order_relaxed);
     lazy_free += host->memory().lazy_free.load(std::memory_order_relaxed);
@@ -93,10 +73,10 @@ MemoryLimit::Overflow MemoryLimit::PublishedOverflow() const {
 }
 
 MemoryLimit::Overflow MemoryLimit::FindOverflow(ShardHost& host) {
-  if (loop_->config().maxmemory == 0 || PublishedOverflow() == Overflow::kNone) return Overflow::kNone;
+  if (loop_->config().maxmemory == 0 || PublishedOverflow(host) == Overflow::kNone) return Overflow::kNone;
   refresh_due_ = true;
   Publish(host);
-  return PublishedOverflow();
+  return PublishedOverflow(host);
 }
 
 void MemoryLimit::RefreshAll() {
@@ -180,11 +160,12 @@ void MemoryLimit::Tend(ShardHost& host) {
   if (InRound(&host) && UsedByAll() <= loop_->config().maxmemory) EvictQuota(host);
 }
 
+void MemoryLimit::Tick(ShardHost& host) {
+  if (!loop_->paused()) RenewSurvey(host);
+  Tend(host);
+}
+
 void MemoryLimit::Tick() {
-  for (ShardHost* host : home_->hosts()) {
-    if (const ShardGuard guard(locks_, host); guard && !loop_->paused()) RenewSurvey(*host);
-    Tend(*host);
-  }
   if (loop_->index() == 0) TimeExcess();
 }
 
@@ -248,7 +229,9 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   const uint64_t grown = state.entry_bytes - std::min(before, state.entry_bytes);
   BeginRound();
   PayForGrowth(host, grown, used - limit);
-  if (EvictQuota(host)) BeginRound();
+  // Lanes that write are nearly always a little above the limit, and evict for that by themselves.
+  const uint64_t of_lanes = locks_->shared().enabled() ? 2 * shards_.loop_count() * SpareBytes(shards_, limit) : 0;
+  if (EvictQuota(host) && UsedByAll() > limit + of_lanes) BeginRound();
   if (InRound(&host)) WakeFor(host);
   if (!Exhausted()) return true;
   state.unpaid = 0;
@@ -271,7 +254,7 @@ bool MemoryLimit::EvictQuota(ShardHost& host) {
 }
 
 uint64_t MemoryLimit::Lead() const {
-  const bool parallel = shards_.count() > 1 && loop_->loops().count() > 1;
+  const bool parallel = shards_.count() > 1 && loop_->loops().count() > 1 && !locks_->shared().enabled();
   return parallel ? std::min(loop_->config().maxmemory / kLeadShare, kMaxLead) : 0;
 }
 
@@ -350,30 +333,17 @@ void MemoryLimit::DivideExcess(uint64_t lead) {
     if (lead == 0) WakeFor(host);
   };
   bool surveyed = true;
-  uint64_t keys = 0, bytes = 0;
-  surveys_.assign(shards_.count(), {});
   for (ShardHost* host : shards_.hosts()) {
-    const ShardHost::MemoryUse& use = host->memory();
-    if (use.surveyed_for.load(std::memory_order_acquire) != PolicyCode(loop_->config())) {
-      surveyed = false;
-      assign(*host, kOnlySurvey);
-    } else if (MayEvict(host)) {
-      storage::EvictionSurvey& survey = surveys_[host->index];
-      keys += survey.keys = use.keys.load(std::memory_order_relaxed);
-      bytes += use.used.load(std::memory_order_relaxed);
-      for (size_t i = 0; i < survey.scores.size(); ++i)
-        survey.scores[i] = use.scores[i].load(std::memory_order_relaxed);
-    }
+    if (IsSurveyed(host, loop_->config())) continue;
+    surveyed = false;
+    assign(*host, kOnlySurvey);
   }
   if (!surveyed) return shards_.eviction_floor().store(storage::kAboveEveryScore, std::memory_order_relaxed);
-  if (keys == 0) return;
-  constexpr uint64_t kChances = uint64_t{1} << 32;
-  const double chance = static_cast<double>(RandomBelow(kChances)) / kChances;
   // Evicting a document also frees its part of the search indexes.
   const double share_of_keys =
       1 - static_cast<double>(std::min(used, shards_.indexes().counted_bytes())) / static_cast<double>(used);
   const auto excess = static_cast<uint64_t>(static_cast<double>(used - limit) * share_of_keys);
-  plan_.Make(surveys_, excess + std::min(kSpare * shards_.count(), limit / 1024), bytes / keys, chance);
+  if (!PlanEviction(shards_, excess + SpareBytes(shards_, limit), &plan_)) return;
   shards_.eviction_floor().store(plan_.floor(), std::memory_order_relaxed);
   for (ShardHost* host : shards_.hosts()) {
     if (const uint64_t share = plan_.share(host->index); share != 0) assign(*host, kOnlySurvey + share);
@@ -407,14 +377,9 @@ void MemoryLimit::Survey(ShardHost& host) {
 }
 
 void MemoryLimit::PublishSurvey(ShardHost& host, bool may_evict) {
-  ShardHost::MemoryUse& use = host.memory();
-  // A single shard is compared with no other, and equal scores put the floor at 0.
-  const storage::EvictionSurvey survey =
-      shards_.count() == 1 ? storage::EvictionSurvey{.keys = 1} : host.shard()->eviction().survey();
-  use.keys.store(survey.keys, std::memory_order_relaxed);
-  for (size_t i = 0; i < survey.scores.size(); ++i) use.scores[i].store(survey.scores[i], std::memory_order_relaxed);
-  use.may_evict.store(may_evict, std::memory_order_release);
-  use.surveyed_for.store(PolicyCode(loop_->config()), std::memory_order_release);
+  PublishScores(shards_, host, host.shard()->eviction());
+  host.memory().may_evict.store(may_evict, std::memory_order_release);
+  host.memory().surveyed_for.store(PolicyCode(loop_->config()), std::memory_order_release);
 }
 
 storage::Evicted MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {

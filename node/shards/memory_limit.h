@@ -9,8 +9,11 @@
 // have finished, so a busy shard does not lose its keys in place of an idle one. While the rounds are behind, a shard
 // also evicts as much as it grows. If it cannot, its writes wait, and so do large writes to any shard.
 //
-// A batch of writes holds the locks of nearly all shards, while eviction needs only one. As long as rounds follow each
-// other without a pause, loops therefore begin them slightly early, and evict for their home shards between batches.
+// Writes under slot locks use LaneMemory, and come here only if it cannot decide.
+//
+// Without slot locks, a batch of writes holds the locks of nearly all shards, while eviction needs only one. As long as
+// rounds follow each other without a pause, loops therefore begin them slightly early, and evict for their home shards
+// between batches.
 //
 // Transient memory (node/api/memory_account.h) never causes eviction or an error. Each kind may take its own limit, and
 // together they may take what is free of maxmemory. Beyond that, writes wait. None of it needs a write to be freed.
@@ -33,6 +36,9 @@ namespace skein::node {
 
 class MemoryLimit {
  public:
+  // All shards together grow by at most this part of the limit before they publish their usage.
+  static constexpr uint64_t kUnseen = 64;
+
   MemoryLimit(EventLoop* loop, ShardLocks* locks, HomeShards* home)
       : loop_(loop), locks_(locks), shards_(locks->shards()), home_(home), retry_(loop, [loop] {
           loop->NotifyProgress();
@@ -40,6 +46,8 @@ class MemoryLimit {
 
   // ---- With the shard's lock
   static void Publish(ShardHost& host);
+  // For each home shard, once in every tick.
+  void Tick(ShardHost& host);
   // Whether a command that needs memory may run. May evict, so do not call it between Shard::Begin and End.
   bool HasRoom(ShardHost& host) { return HasSpareRoom(host) || MakeRoom(host); }
   // Whether the shard is within its allowance, so that the other shards need not be checked.
@@ -90,6 +98,9 @@ class MemoryLimit {
   // ---- Without the shard's lock
   // Whether the node is above its limit with nothing to evict, as far as it has been published.
   bool Exhausted() const;
+  // Whether counted and transient memory together are near the limit.
+  bool NearLimit() const;
+  bool HasTransientOverflow(const ShardHost& written) const { return PublishedOverflow(written) != Overflow::kNone; }
   void Tick();
   // Before a batch of so many commands.
   void BeforeBatch(size_t commands) {
@@ -104,11 +115,9 @@ class MemoryLimit {
   enum class Overflow : uint8_t { kNone, kDeletedData, kAofBuffer };
 
   Overflow FindOverflow(ShardHost& host);
-  Overflow PublishedOverflow() const;
+  Overflow PublishedOverflow(const ShardHost& written) const;
   // Publishes the shards' usage again, because transient memory shrinks without any write.
   void RefreshAll();
-  // Whether counted and transient memory together are near the limit.
-  bool NearLimit() const;
   // Keeps the node below the limit as far as this shard can. False: there is no room.
   bool MakeRoom(ShardHost& host);
   // Lets the shard and its log change by a small part of the limit before a write publishes them again.
@@ -150,7 +159,6 @@ class MemoryLimit {
   Timer retry_;  // for writes and slices that wait
   SmallWriteBudget small_writes_;
   EvictionPlan plan_;
-  std::vector<storage::EvictionSurvey> surveys_;
   bool helps_all_shards_ = false;  // the next iteration also evicts for the home shards of other loops
   bool refresh_due_ = false;       // see RefreshAll
   int64_t spent_nanos_ = 0;        // on eviction in this turn

@@ -8,18 +8,23 @@
 #include "node/config/check.h"
 #include "node/config/keyspace_events.h"
 #include "storage/log/backlog.h"
+#include "storage/log/record_log.h"
+#include "storage/shard/slot_export.h"
 
 namespace skein::node {
 
-ShardHost::ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home, LibraryListener on_libraries,
+ShardHost::ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t loops, LibraryListener on_libraries,
                      ShardIndexes* indexes)
     : index(shard->index()),
-      home(home),
+      home(shard->index() % loops),
       shard_(shard),
       keyspace_(shard->keyspace()),
       shard_count_(shard_count),
       on_libraries_(std::move(on_libraries)),
-      indexes_(*indexes) {
+      indexes_(*indexes),
+      lanes_(loops > 1 ? loops : 0),
+      lock_(loops),
+      watched_(shard) {
   state_.slots.resize(storage::kSlots / shard_count + 1);
   slot_ends_ = state_.slots.data();
   if (log() != nullptr) {
@@ -32,12 +37,14 @@ ShardHost::ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home,
 }
 
 ShardFigures ShardHost::Figures() {
-  ShardFigures figures = ShardFigures::Of(*shard());
-  figures.watched_keys = state().watched.keys();
-  figures.tracked_keys = state().tracked.keys();
-  figures.tracked_items = state().tracked.items();
-  figures.awaited_keys = state().blocked.keys();
-  figures.awaited_for_any_change = state().blocked.KeysAwaitedForAnyChange();
+  const State& s = shared_state();
+  const storage::LatchLock lock(&keyspace_.transient_latch(), storage::InLane());
+  ShardFigures figures = ShardFigures::Of(*shard_);
+  figures.watched_keys = watched_.keys();
+  figures.tracked_keys = s.tracked.keys();
+  figures.tracked_items = s.tracked.items();
+  figures.awaited_keys = s.blocked.keys();
+  figures.awaited_for_any_change = s.blocked.KeysAwaitedForAnyChange();
   return figures;
 }
 
@@ -45,6 +52,24 @@ void ShardHost::PublishFigures() {
   ShardFigures figures = Figures();
   const storage::MutexLock lock(&figures_mutex_);
   figures_ = std::move(figures);
+}
+
+int64_t ShardHost::PublishTransient(const MemoryAccount& account) {
+  // Too little to make any write wait, even in all shards together.
+  constexpr uint64_t kSmallAofBuffer = 16 << 10;
+  // A log that has failed refuses its own writes. Those of other shards must not wait for it.
+  const bool log_failed = account.aof_buffer > kSmallAofBuffer && absl::IsFailedPrecondition(log()->MayWrite());
+  memory_.pinned.store(account.replica_lag, std::memory_order_relaxed);
+  memory_.aof_buffer.store(log_failed ? 0 : account.aof_buffer, std::memory_order_relaxed);
+  // Snapshots write large values last, so a single one would otherwise hold writes until the end.
+  memory_.snapshot_retained.store(account.snapshot_retained - account.largest_retained, std::memory_order_relaxed);
+  memory_.lazy_free.store(account.lazy_free, std::memory_order_relaxed);
+  const storage::Backlog* const backlog = log() == nullptr ? nullptr : log()->backlog();
+  const uint64_t full_backlog = backlog == nullptr ? 0 : backlog->limit() + storage::Backlog::kBlockSize;
+  memory_.backlog_growth.store(full_backlog - std::min(full_backlog, account.backlog), std::memory_order_relaxed);
+  const uint64_t before = memory_.backlog.load(std::memory_order_relaxed);
+  memory_.backlog.store(account.backlog, std::memory_order_relaxed);
+  return static_cast<int64_t>(account.backlog - before);
 }
 
 void ShardHost::PublishUnservedKeys(const Routing& routing) {
@@ -86,6 +111,7 @@ void ShardHost::Configure(const Config& config, uint64_t version) {
 }
 
 bool ShardHost::Publish() {
+  if (!lanes_.empty()) PrepareForSharers();
   if (const bool ready = state().blocked.any_ready(); ready != has_ready_clients()) {
     ready_.store(ready, std::memory_order_relaxed);
   }
@@ -136,7 +162,7 @@ void ShardHost::OnChange(const storage::Change& change) {
   State& s = state();
   if (s.collects_slots) [[unlikely]]
     s.collected_slots.push_back(change.slot);
-  if (!s.watched.empty()) s.watched.OnChange(change);
+  watched_.OnChange(change);
   if (!s.blocked.empty()) s.blocked.OnChange(change);
   if (s.outbox != nullptr && s.outbox->broker().trackers().count() != 0) [[unlikely]]
     Invalidate(change);
@@ -144,16 +170,87 @@ void ShardHost::OnChange(const storage::Change& change) {
 }
 
 void ShardHost::OnKeyEvent(uint32_t db, std::string_view key, std::string_view event) {
-  State& s = state();
-  const uint32_t events = s.keyspace_events;
-  if ((events & ClassOfEvent(event)) == 0 || !s.outbox->broker().has_subscriptions()) return;
+  PublishKeyEvent(state().outbox, db, key, event);
+}
+
+void ShardHost::PublishKeyEvent(MessageOutbox* outbox, uint32_t db, std::string_view key,
+                                std::string_view event) const {
+  const uint32_t events = shared_state().keyspace_events;
+  if ((events & ClassOfEvent(event)) == 0 || !outbox->broker().has_subscriptions()) return;
   const auto publish = [&](const char* prefix, std::string_view name, std::string_view text) {
-    s.outbox->Publish(ListedMessage::Kind::kKeyspaceEvent,
-                      absl::StrCat(prefix, storage::DatabaseNumber(db), "__:").append(name), text,
-                      /*for_peers=*/false);
+    outbox->Publish(ListedMessage::Kind::kKeyspaceEvent,
+                    absl::StrCat(prefix, storage::DatabaseNumber(db), "__:").append(name), text,
+                    /*for_peers=*/false);
   };
   if ((events & kByKey) != 0) publish("__keyspace@", key, event);
   if ((events & kByEvent) != 0) publish("__keyevent@", event, key);
+}
+
+// ---- Shared mode
+
+// It stores only what has changed, because all loops read these cache lines.
+void ShardHost::PrepareForSharers() {
+  // A listener needs all effects in the order of the log.
+  const bool may_share = !loading() && !shard_->effect_log().has_listeners();
+  if (may_share != sharable()) sharable_.store(may_share, std::memory_order_relaxed);
+  if (!may_share) return;
+  keyspace_.used_databases();  // brings the list up to date, so that sharers only read it
+  if (const bool observed = !state().blocked.empty() || ObservesDeletions(); observed != any_observed_)
+    any_observed_ = observed;
+  if (record_log_ != log()) record_log_ = storage::RecordLog::Of(log());
+}
+
+bool ShardHost::ObservesDeletions() const {
+  return shared_state().blocked.any_awaits_any_change() || keyspace_.observer() != nullptr ||
+         shard_->migration().running_export() != nullptr;
+}
+
+bool ShardHost::ObservesChanges() {
+  const State& s = state();
+  return shard_->effect_log().has_listeners() || ObservesDeletions() || !s.blocked.empty() || watched_.keys() != 0 ||
+         s.outbox->broker().trackers().count() != 0 ||
+         (s.keyspace_events != 0 && s.outbox->broker().has_subscriptions());
+}
+
+bool ShardHost::FindObserver(uint16_t slot, std::optional<std::string_view> key) const {
+  const storage::KeyObserver* const indexes = keyspace_.observer();
+  const storage::SlotExport* const migration = shard_->migration().running_export();
+  return shared_state().blocked.MayAwait(slot, key) || (migration != nullptr && migration->Covers(slot)) ||
+         (indexes != nullptr && (!key.has_value() || indexes->MayObserve(*key)));
+}
+
+storage::Lsn ShardHost::AppendStaged(storage::StagedLog* staged, std::span<const uint16_t> slots) {
+  storage::Lsn end = 0;
+  {
+    const storage::LatchLock lock(&log_latch_);
+    staged->MoveTo(record_log_);
+    record_log_->Publish();
+    end_.store(end = record_log_->end(), std::memory_order_release);
+  }
+  for (const uint16_t slot : slots) {
+    if (LocalOf(slot) * shard_count_ + index == slot) storage::StoreShared(slot_ends_[LocalOf(slot)], end);
+  }
+  return end;
+}
+
+void ShardHost::RecycleLog(const storage::Log* written) {
+  const storage::LatchLock lock(&log_latch_, !lanes_.empty());
+  if (log() == written) log()->Recycle();
+}
+
+void ShardHost::MergeLanes() {
+  lock_.ForEachSharer([this](uint32_t loop) {
+    if (lanes_[loop] != nullptr) lanes_[loop]->Merge();
+  });
+  lock_.ForgetSharers();
+  if (!loading()) keyspace_.used_databases();
+}
+
+void ShardHost::Housekeep() {
+  shard()->Housekeep();
+  for (const auto& lane : lanes_) {
+    if (lane != nullptr) lane->Reclaim();
+  }
 }
 
 // ---- CLIENT TRACKING

@@ -1,8 +1,8 @@
 // A storage shard with its lock, and with everything else that the lock guards.
 //
-// Any loop that holds the lock may run commands on it. Its home loop also does its background work: expiry, snapshots
-// and replication. Only the home loop changes which log the shard has, whether it is loading and whether a snapshot
-// runs, so it may read these without the lock.
+// Any loop that holds the lock may run commands on it, in shared mode through a ShardLane. Its home loop also does its
+// background work: expiry, snapshots and replication. Only the home loop changes which log the shard has, whether it is
+// loading and whether a snapshot runs, so it may read these without the lock.
 #ifndef SKEIN_NODE_SHARDS_SHARD_HOST_H_
 #define SKEIN_NODE_SHARDS_SHARD_HOST_H_
 
@@ -12,19 +12,23 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
+#include "node/api/memory_account.h"
 #include "node/api/shard_figures.h"
 #include "node/api/slot_stats.h"
 #include "node/config/config.h"
 #include "node/runtime/message_outbox.h"
 #include "node/shards/blocked_clients.h"
 #include "node/shards/shard_indexes.h"
+#include "node/shards/shard_lane.h"
 #include "node/shards/shard_lock.h"
 #include "node/shards/tracked_keys.h"
 #include "node/shards/watched_keys.h"
 #include "node/shards/write_gate.h"
 #include "node/shards/write_holds.h"
+#include "storage/base/latch.h"
 #include "storage/base/mutex.h"
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/keyspace.h"
@@ -51,7 +55,6 @@ class ShardHost final : public storage::MutationObserver {
     int64_t last_command_ms = 0;  // CLOCK_MONOTONIC
     std::unique_ptr<SlotStats> slot_stats;
     WriteHolds holds;
-    WatchedKeys watched;
     BlockedClients blocked;
     TrackedKeys tracked;
     // See MemoryLimit.
@@ -62,29 +65,77 @@ class ShardHost final : public storage::MutationObserver {
 
   // The shard's part of maxmemory. Any thread.
   struct alignas(64) MemoryUse {
-    std::atomic<uint64_t> used{0};  // MemoryAccount::counted
+    std::atomic<uint64_t> used{0};     // MemoryAccount::counted
+    std::atomic<uint64_t> backlog{0};  // its part that is not data
     // The transient memory that writes may have to wait for.
     std::atomic<uint64_t> aof_buffer{0}, snapshot_retained{0}, lazy_free{0};
-    std::atomic<uint64_t> unpaid{0};    // growth that eviction has yet to make up for
-    std::atomic<uint64_t> pinned{0};    // memory retained for lagging replicas; not part of `used`
-    std::atomic<bool> may_evict{true};  // false if the last attempt found no key to evict
-    std::atomic<uint64_t> quota{0};     // bytes to evict in this round
+    std::atomic<uint64_t> unpaid{0};                // growth that eviction has yet to make up for
+    std::atomic<uint64_t> pinned{0};                // memory retained for lagging replicas; not part of `used`
+    alignas(64) std::atomic<bool> may_evict{true};  // false if the last attempt found no key to evict
+    std::atomic<uint64_t> quota{0};                 // bytes to evict in this round
     // For slot migration: by how much the backlog will still raise `used`, and whether evicted_keys is above 0.
     std::atomic<uint64_t> backlog_growth{0};
     std::atomic<bool> has_evicted{false};
     // A storage::EvictionSurvey, and the policy that it is for.
-    std::atomic<uint64_t> keys{0};
+    alignas(64) std::atomic<uint64_t> keys{0};
     std::atomic<uint32_t> surveyed_for{0};
     std::array<std::atomic<uint64_t>, storage::EvictionSurvey::kParts> scores{};
   };
 
-  ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home, LibraryListener on_libraries,
+  ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t loops, LibraryListener on_libraries,
             ShardIndexes* indexes);
 
   const uint32_t index;
   const uint32_t home;  // the index of the home loop
 
-  // ---- With the lock
+  // ---- With the lock in either mode
+  const storage::Shard& shared_shard() const {
+    lock_.AssertShared();
+    return *shard_;
+  }
+  const State& shared_state() const ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    lock_.AssertShared();
+    return state_;
+  }
+  // A sharer gets the counts as of the last exclusive hold, and must be between Shard::Begin and End.
+  ShardFigures Figures();
+  void PublishFigures();
+  // Updates MemoryUse for everything but data, and returns by how much the backlog has grown. The caller updates
+  // `used`.
+  int64_t PublishTransient(const MemoryAccount& account);
+  void PublishKeyEvent(MessageOutbox* outbox, uint32_t db, std::string_view key, std::string_view event) const;
+
+  // ---- With the lock in shared mode
+  // The loop's lane, which is created on first use.
+  ShardLane& LaneOf(uint32_t loop, storage::HeldSlots* slots, MessageOutbox* outbox) {
+    if (lanes_[loop] == nullptr) [[unlikely]]
+      lanes_[loop] = std::make_unique<ShardLane>(this, shard_, slots, outbox);
+    return *lanes_[loop];
+  }
+  // Whether a blocked client, a search index or a migration may have to see changes to this key, or without a key, to
+  // any key of the slot. They need the exclusive lock, which even a read must take because the key may have expired.
+  template <typename Name>
+  bool IsObserved(uint16_t slot, const Name& key) const {
+    return any_observed_ && FindObserver(slot, key);
+  }
+  // The same for the deletion of any key.
+  bool ObservesDeletions() const;
+  // Appends and publishes the records, and returns their end. Later replies about `slots` wait for them.
+  storage::Lsn AppendStaged(storage::StagedLog* staged, std::span<const uint16_t> slots);
+  void PrefetchForAppend() const {
+    storage::PrefetchToWrite(&log_latch_);
+    storage::PrefetchToWrite(record_log_);
+  }
+  // Calls Log::Recycle, if the shard still has this log.
+  void RecycleLog(const storage::Log* written);
+
+  // ---- With the exclusive lock
+  // Adds the changes of all lanes to the shard. No loop may be sharing the lock.
+  void MergeLanes();
+  // Whether anything but the log has to see the changes of keys.
+  bool ObservesChanges();
+  // See Shard::Housekeep.
+  void Housekeep();
   storage::Shard* shard() const {
     lock_.AssertHeld();
     return shard_;
@@ -96,11 +147,9 @@ class ShardHost final : public storage::MutationObserver {
   }
   // Whether the log, any running snapshot and all search indexes can accept more changes.
   bool HasRoomForRecords() const { return shard()->MayWrite().ok() && !indexes_.any_overloaded(); }
-  ShardFigures Figures();
   void Configure(const Config& config, uint64_t version);
   // Makes the lock holder's changes visible to threads without the lock. Returns whether the log has grown.
   bool Publish();
-  void PublishFigures();
   // Updates has_unserved_keys. `routing` must have a topology.
   void PublishUnservedKeys(const Routing& routing);
   // Updates libraries_end. Do not call it between Shard::Begin and End.
@@ -125,12 +174,17 @@ class ShardHost final : public storage::MutationObserver {
 
   // ---- Any thread
   ShardLock& lock() { return lock_; }
+  // Whether commands may run in shared mode. The answer is stable while the lock is shared.
+  bool sharable() const { return sharable_.load(std::memory_order_relaxed); }
+  WatchedKeys& watched() { return watched_; }
   const storage::Database* PeekDatabase(uint32_t db, const storage::EpochReader::Section& section) const {
     return keyspace_.PeekDatabase(db, section);
   }
+  // The slot divided by the number of shards. The multiplication is exact for all slots.
+  uint32_t LocalOf(uint16_t slot) const { return static_cast<uint32_t>(slot * reciprocal_ >> 32); }
   // Prefetches the slot's element of State::slots.
   void PrefetchSlotEnd(uint16_t slot, bool writes) const {
-    if (has_log_.load(std::memory_order_relaxed)) storage::PrefetchTo(writes, slot_ends_ + slot / shard_count_);
+    if (has_log_.load(std::memory_order_relaxed)) storage::PrefetchTo(writes, slot_ends_ + LocalOf(slot));
   }
   MemoryUse& memory() { return memory_; }
   uint8_t needed_level() const { return shard_->NeededLevel(); }
@@ -157,24 +211,34 @@ class ShardHost final : public storage::MutationObserver {
   void OnChange(const storage::Change& change) override;
   void OnKeyEvent(uint32_t db, std::string_view key, std::string_view event) override;
   void Invalidate(const storage::Change& change);
+  bool FindObserver(uint16_t slot, std::optional<std::string_view> key) const;
+  void PrepareForSharers();
   void OnClaimable(const storage::Change& change) override { state().blocked.OnChange(change); }
   void OnLibraries(const storage::Libraries& libraries) override;
   void OnIndexDefinitions(const storage::IndexDefinitions& definitions) override;
 
   storage::Shard* const shard_;
   const storage::Keyspace& keyspace_;
-  const storage::Lsn* slot_ends_ = nullptr;  // State::slots, only for its address
+  storage::Lsn* slot_ends_ = nullptr;  // State::slots, whose elements sharers access atomically
   const uint32_t shard_count_;
+  const uint64_t reciprocal_ = ((uint64_t{1} << 32) + shard_count_ - 1) / shard_count_;
   const LibraryListener on_libraries_;
   ShardIndexes& indexes_;
   std::atomic<storage::Log*> last_log_{nullptr};
   std::atomic<bool> has_log_{false}, ready_{false}, followed_{false}, tracks_{false}, unserved_{false};
   std::atomic<storage::Lsn> libraries_end_{0};
 
+  std::vector<std::unique_ptr<ShardLane>> lanes_;  // by loop; empty if the node has only one
+  // PrepareForSharers sets these three.
+  std::atomic<bool> sharable_{false};
+  bool any_observed_ = false;
+  storage::RecordLog* record_log_ = nullptr;
   ShardLock lock_;
+  storage::Latch log_latch_;  // makes sharers take turns at appending
   std::atomic<storage::Lsn> end_{0};
-  State state_ ABSL_GUARDED_BY(lock_);
+  alignas(64) State state_ ABSL_GUARDED_BY(lock_);
   MemoryUse memory_;
+  WatchedKeys watched_;
 
   mutable storage::Mutex figures_mutex_;
   ShardFigures figures_ ABSL_GUARDED_BY(figures_mutex_);

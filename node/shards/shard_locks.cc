@@ -7,19 +7,12 @@
 
 #include "absl/container/inlined_vector.h"
 #include "node/runtime/loops.h"
+#include "node/shards/lock_spin.h"
 #include "node/util/clock.h"
-#include "storage/base/spin_pause.h"
 
 namespace skein::node {
 namespace {
 
-// Longer than an ordinary command, and about what sleeping and being woken costs.
-constexpr double kSpinNanos = 25'000;
-// After so long the holder is asked to release what its next command does not need.
-constexpr double kAskNanos = 15'000;
-// Added for each command of a batch. Waiting for the end of the holder's batch is cheaper than moving the shard between
-// two caches for every command, and a batch that is put aside has to be prepared again.
-constexpr double kNanosPerCommand = 3000;
 constexpr uint64_t kLockRetryMs = 1;
 constexpr std::chrono::microseconds kLockSleep(20);
 // One hold in so many is timed. A prime, so that it does not keep step with a workload.
@@ -45,6 +38,7 @@ ShardLocks::ShardLocks(EventLoop* loop, ShardSet* shards, MessageOutbox* outbox)
       shards_(shards),
       outbox_(outbox),
       wanted_(shards->wanted_from(loop->index())),
+      shared_(this, loop, shards, outbox),
       waits_(loop->index()),
       retry_(loop, [loop] { loop->NotifyProgress(); }) {
   Reset();
@@ -53,13 +47,37 @@ ShardLocks::ShardLocks(EventLoop* loop, ShardSet* shards, MessageOutbox* outbox)
 void ShardLocks::Reset() {
   DCHECK(!holds_any() && !waiting());
   marks_.assign(shards_->count(), {});
+  shared_.Reset();
   unwritten_.clear();
   tasks_.clear();
 }
 
 // ---- Taking
 
-void ShardLocks::OnTaken(ShardHost& host) {
+bool ShardLocks::AwaitSharers(ShardLock& lock) {
+  // Closing the lock stops all sharers, so this spin does not grow with the loop's batch.
+  constexpr uint32_t kSharersCommands = 8;
+  LockSpin spin(loop_, shards_, 0);
+  lock.ForEachSharer([&](uint32_t sharer) {
+    if (lock.SharedBy(sharer)) spin.Ask(sharer);
+  });
+  bool any_slow = false;
+  lock.ForEachSharer([&](uint32_t sharer) {
+    while (lock.SharedBy(sharer) && spin.Continue(sharer, kSharersCommands, /*may_yield=*/false)) {
+    }
+    any_slow |= lock.SharedBy(sharer) && lock.AwaitSharer(sharer, loop_->index());
+  });
+  return !any_slow;
+}
+
+bool ShardLocks::Complete(ShardHost& host) {
+  const bool was_shared = host.lock().was_shared();
+  if (was_shared && !AwaitSharers(host.lock())) {
+    loop_->NotifyProgressLater(host.lock().Unlock());
+    return false;
+  }
+  storage::NoteLockStep(storage::LockStep::kLockShard, &host.lock());
+  if (was_shared) host.MergeLanes();
   marks_[host.index].held = true;
   host.lock().set_batch_size(batch_size_);
   if (waiting()) [[unlikely]]
@@ -75,6 +93,7 @@ void ShardLocks::OnTaken(ShardHost& host) {
     timed_ = &host;
     timed_since_ = ReadCycles();
   }
+  return true;
 }
 
 bool ShardLocks::SpinFor(ShardHost& host) {
@@ -85,35 +104,31 @@ bool ShardLocks::SpinFor(ShardHost& host) {
 
 bool ShardLocks::Acquire(ShardHost& host) {
   if (LockIfFree(host)) return true;
-  if (!Spin(host.lock())) return false;
-  OnTaken(host);
-  return true;
+  ShardLock& lock = host.lock();
+  const uint32_t me = loop_->index();
+  bool closed = false;
+  const auto attempt = [&] {
+    return (closed = lock.TryLock(me)) || (lock.holder() == ShardLock::kNobody && lock.AwaitSlowSharers(me));
+  };
+  if (!Spin(lock, attempt)) return false;
+  if (closed && Complete(host)) return true;
+  storage::NoteLockStep(storage::LockStep::kResume);
+  ++loop_->stats().lock_waits;
+  return false;
 }
 
-bool ShardLocks::Spin(ShardLock& lock) {
-  const uint32_t me = loop_->index();
-  const uint64_t began = ReadCycles();
+bool ShardLocks::Spin(ShardLock& lock, absl::FunctionRef<bool()> attempt) {
   // As a waiter, this loop has already seen the present holder outlast a spin.
-  if (!lock.held_long() && !lock.HasWaiter(me)) {
+  if (!lock.held_long() && !lock.HasWaiter(loop_->index())) {
     ++loop_->stats().lock_spins;
     if (!holds_any()) loop_->FlushWakes();  // the lock may be reserved for one of those loops
-    const uint64_t each = loop_->rate().Cycles(kNanosPerCommand);
-    const uint64_t yield_at = began + loop_->rate().Cycles(kSpinNanos);
-    const uint64_t ask_at = began + loop_->rate().Cycles(kAskNanos) + each * batch_size_;
-    uint32_t asked = ShardLock::kNobody;
-    for (uint64_t now = began; now < yield_at + each * std::max(batch_size_, lock.batch_size()); now = ReadCycles()) {
-      if (lock.TryLock(me)) return true;
-      const uint32_t holder = lock.holder();
-      if (now > ask_at && holder != asked && holder != ShardLock::kNobody) {
-        shards_->wanted_from(asked = holder).store(true, std::memory_order_relaxed);
-      }
-      // The holder may be waiting for this core.
-      if (now > yield_at && !holds_any()) std::this_thread::yield();
-      for (int i = 0; i < 4; ++i) storage::SpinPause();
-    }
+    LockSpin spin(loop_, shards_, batch_size_);
+    do {
+      if (attempt()) return true;
+    } while (spin.Continue(lock.holder(), lock.batch_size(), /*may_yield=*/!holds_any()));
   }
-  lock.AddWaiter(me);
-  if (lock.TryLock(me)) return true;
+  lock.AddWaiter(loop_->index());
+  if (attempt()) return true;
   ++loop_->stats().lock_waits;
   return false;
 }
@@ -140,7 +155,7 @@ void ShardLocks::TryLockSome(std::span<ShardHost* const> hosts) {
 }
 
 ShardHost* ShardLocks::TryLockAny() {
-  if (holds_any()) return held_.front();
+  if (!held_.empty()) return held_.front();
   const uint32_t count = shards_->count();
   const auto nth = [&](uint32_t i) -> ShardHost& { return shards_->at((loop_->index() + i) % count); };
   for (uint32_t i = 0; i < count; ++i) {
@@ -161,7 +176,11 @@ bool ShardLocks::Lock(ShardHost& host) {
   const int64_t urgent_at = ReadClockNanos(CLOCK_MONOTONIC) + LockWaits::kPatienceNanos;
   std::optional<UrgentReservation> reservation;
   while (!Acquire(host)) {
-    if (host.lock().held_long()) return false;
+    if (host.lock().held_long()) {
+      // Without a reservation, the long scripts of several loops could overlap for ever.
+      if (host.lock().holder() == ShardLock::kNobody) NoteFailure(host, LockWaits::kExclusive);
+      return false;
+    }
     if (!reservation.has_value() && ReadClockNanos(CLOCK_MONOTONIC) > urgent_at)
       reservation.emplace(loop_, &host.lock());
     loop_->FlushWakes();
@@ -172,11 +191,11 @@ bool ShardLocks::Lock(ShardHost& host) {
 
 // ---- Waiting
 
-void ShardLocks::NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard, bool after_script) {
+void ShardLocks::NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard, bool after_script, uint32_t goal) {
   absl::InlinedVector<ShardLock*, 16> locks;
   if (cross_shard) locks.push_back(&shards_->cross_shard_lock());
   for (ShardHost* host : hosts) locks.push_back(&host->lock());
-  if (const LoopSet wake = waits_.OnFailure(locks, ReadClockNanos(CLOCK_MONOTONIC), after_script))
+  if (const LoopSet wake = waits_.OnFailure(locks, ReadClockNanos(CLOCK_MONOTONIC), after_script, goal))
     loop_->NotifyProgressLater(wake);
   if (!retry_.active() && waits_.NeedsPolling()) retry_.Start(kLockRetryMs);
 }
@@ -191,7 +210,8 @@ void ShardLocks::EndRound() {
 
 bool ShardLocks::TryLockCrossShard() {
   ShardLock& lock = shards_->cross_shard_lock();
-  cross_shard_ = cross_shard_ || lock.TryLock(loop_->index()) || Spin(lock);
+  const auto attempt = [&] { return lock.TryLock(loop_->index()); };
+  cross_shard_ = cross_shard_ || attempt() || Spin(lock, attempt);
   return cross_shard_;
 }
 
@@ -236,6 +256,7 @@ void ShardLocks::MarkLong(const char* busy) {
     host->PublishFigures();
     mark(host->lock());
   }
+  if (shared_.active()) shared_.MarkLong(busy);
   if (cross_shard_) mark(shards_->cross_shard_lock());
   loop_->FlushWakes();
 }
@@ -246,6 +267,7 @@ void ShardLocks::ClearBusy() {
   };
   for (ShardHost* host : shards_->hosts()) clear(host->lock());
   clear(shards_->cross_shard_lock());
+  shared_.ClearBusy();
 }
 
 ShardLocks::Suspension::Suspension(ShardLocks* locks)
@@ -253,7 +275,8 @@ ShardLocks::Suspension::Suspension(ShardLocks* locks)
       held_(std::exchange(locks->held_, {})),
       cross_shard_(std::exchange(locks->cross_shard_, false)),
       batch_size_(std::exchange(locks->batch_size_, 0)),
-      outbox_(locks->loop_, &locks->outbox_->broker()) {
+      outbox_(locks->loop_, &locks->outbox_->broker()),
+      shared_(&locks->shared_) {
   for (const ShardHost* host : held_) locks_->marks_[host->index].held = false;
   locks_->outbox_->Swap(&outbox_);
 }
@@ -286,6 +309,7 @@ void ShardLocks::Release(ShardHost& host) {
     loop_->stats().lock_hold_nanos +=
         kTimedHolds * static_cast<uint64_t>(loop_->rate().Nanos(ReadCycles() - timed_since_));
   }
+  storage::NoteLockStep(storage::LockStep::kUnlockShard, &host.lock());
   Release(host.lock());
 }
 
@@ -300,6 +324,7 @@ void ShardLocks::Unlock(ShardHost& host) {
 }
 
 void ShardLocks::ReleaseAll(const ShardHost* kept) {
+  if (shared_.active()) return shared_.Leave(contended() ? nullptr : kept);
   if (!outbox_->empty()) outbox_->Commit();
   std::erase_if(held_, [&](ShardHost* host) {
     if (host != kept) Release(*host);
@@ -309,7 +334,7 @@ void ShardLocks::ReleaseAll(const ShardHost* kept) {
 }
 
 void ShardLocks::EndPeriod() {
-  if (contended()) wanted_.store(false, std::memory_order_relaxed);
+  ClearContended();
   if (period_since_ == 0) return;
   const double nanos = loop_->rate().Nanos(ReadCycles() - std::exchange(period_since_, 0));
   loop_->stats().lock_time_nanos += kTimedHolds * static_cast<uint64_t>(nanos);
@@ -334,6 +359,12 @@ void ShardLocks::RunPendingTasks() {
 
 // ---- Logs
 
+void ShardLocks::Recycle(ShardHost& host, const storage::Log* log) {
+  if (holds_any() || !(shared_.enabled() ? shared_.TryEnter(host) != nullptr : Take(host))) return;
+  host.RecycleLog(log);
+  UnlockAll();
+}
+
 bool ShardLocks::WriteLogs() {
   LatencyMonitor& latencies = loop_->latency_monitor();
   while (!unwritten_.empty()) {
@@ -354,10 +385,7 @@ bool ShardLocks::WriteLogs() {
     if (since != 0)
       latencies.Note(LatencyEvent::kLogWrite, static_cast<int64_t>(loop_->rate().Nanos(ReadCycles() - since) / 1e6));
     if (host.followed() && host.home != loop_->index()) loop_->WakeLater(LoopBit(host.home));
-    if (wrote && Take(host)) {
-      if (host.log() == log) log->Recycle();
-      Unlock(host);
-    }
+    if (wrote) Recycle(host, log);
   }
   loop_->FlushWakes();
   return true;

@@ -22,6 +22,7 @@
 #include "node/shards/lock_waits.h"
 #include "node/shards/shard_host.h"
 #include "node/shards/shard_set.h"
+#include "node/shards/shared_locks.h"
 
 namespace skein::node {
 
@@ -32,9 +33,15 @@ class ShardLocks {
   void Reset();
 
   ShardSet& shards() const { return *shards_; }
+  // Holds, held and the functions that take locks are about exclusive mode. Taking a lock ends shared mode.
+  SharedLocks& shared() { return shared_; }
   bool Holds(const ShardHost& host) const { return marks_[host.index].held; }
   const std::vector<ShardHost*>& held() const { return held_; }
-  bool holds_any() const { return !held_.empty(); }
+  bool holds_any() const { return !held_.empty() || shared_.active(); }
+  // The shard, or in shared mode the loop's view of it.
+  storage::Shard* ShardOf(ShardHost& host) const {
+    return shared_.active() ? &shared_.lane(host)->view() : host.shard();
+  }
   // Another loop wants one of its locks.
   bool contended() const { return wanted_.load(std::memory_order_relaxed); }
 
@@ -42,7 +49,7 @@ class ShardLocks {
   void set_batch_size(size_t commands) { batch_size_ = static_cast<uint32_t>(commands); }
 
   // ---- Taking. These succeed if the lock is held already.
-  // Without spinning, and without a later notification.
+  // Waits only for sharers to leave, and without a later notification.
   bool LockIfFree(ShardHost& host) { return Holds(host) || Take(host); }
   bool TryLock(ShardHost& host) { return LockIfFree(host) || SpinFor(host); }
   // The same, but releases the other locks before it spins.
@@ -101,6 +108,7 @@ class ShardLocks {
     const bool cross_shard_;
     const uint32_t batch_size_;
     MessageOutbox outbox_;
+    const SharedLocks::Suspension shared_;
   };
 
   // ---- Releasing
@@ -128,21 +136,32 @@ class ShardLocks {
   bool WriteLogs();
 
  private:
-  struct Marks {
+  friend class SharedLocks;
+
+  struct alignas(64) Marks {
     bool held = false, unwritten = false;
   };
 
   bool Take(ShardHost& host) {
-    if (!host.lock().TryLock(loop_->index())) return false;
-    OnTaken(host);
-    return true;
+    if (shared_.active()) shared_.Leave();
+    return host.lock().TryLock(loop_->index()) && Complete(host);
   }
-  void OnTaken(ShardHost& host);
+  // Follows ShardLock::TryLock. It releases the lock again if a sharer does not leave soon.
+  bool Complete(ShardHost& host);
+  bool AwaitSharers(ShardLock& lock);
   bool SpinFor(ShardHost& host);
   // These two do not record a failure in waits_.
   bool Acquire(ShardHost& host);
-  bool Spin(ShardLock& lock);
-  void NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard = false, bool after_script = false);
+  bool Spin(ShardLock& lock, absl::FunctionRef<bool()> attempt);
+  void NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard = false, bool after_script = false,
+                   uint32_t goal = LockWaits::kExclusive);
+  void NoteFailure(const ShardHost& host, uint32_t goal) {
+    NoteFailure(shards_->hosts().subspan(host.index, 1), false, false, goal);
+  }
+  void ClearContended() {
+    if (contended()) wanted_.store(false, std::memory_order_relaxed);
+  }
+  void Recycle(ShardHost& host, const storage::Log* log);
   void EndRound();
   void Release(ShardHost& host);
   void Release(ShardLock& lock);
@@ -159,6 +178,7 @@ class ShardLocks {
   std::vector<uint32_t> unwritten_;
   bool cross_shard_ = false;  // that lock is held
   uint32_t batch_size_ = 0;
+  SharedLocks shared_;
   LockWaits waits_;
   Timer retry_;  // starts the next round of retries
   std::vector<std::pair<ShardHost*, std::function<void(ShardHost&)>>> tasks_;

@@ -8,13 +8,17 @@ void ShardSet::Reset(storage::DataSet* data) {
   owned_.clear();
   std::vector<storage::Shard*> tables;
   for (uint32_t i = 0; i < shards; ++i) {
-    owned_.push_back(std::make_unique<ShardHost>(&data->shard(i), shards, HomeOf(i), on_libraries_, indexes_));
+    owned_.push_back(std::make_unique<ShardHost>(&data->shard(i), shards, loop_count(), on_libraries_, indexes_));
     tables.push_back(&data->shard(i));
     hosts_.push_back(owned_.back().get());
   }
   units_ = std::make_unique<storage::UnitAssembler>(shards, [this](uint32_t i) { return at(i).current_log(); });
   count_.store(shards, std::memory_order_relaxed);
   indexes_->Attach(tables);
+}
+
+void ShardSet::MergeLanes() const {
+  for (ShardHost* host : hosts_) host->MergeLanes();
 }
 
 uint64_t ShardSet::counted_bytes() const {

@@ -39,6 +39,7 @@ class ShardSet {
   ShardHost& at(uint32_t shard) const { return *hosts_[shard]; }
   ShardHost& OfSlot(uint16_t slot) const { return at(slot % count()); }
   bool has_unserved_keys() const { return std::ranges::any_of(hosts_, &ShardHost::has_unserved_keys); }
+  uint32_t loop_count() const { return static_cast<uint32_t>(wanted_.size()); }
   uint32_t HomeOf(uint32_t shard) const { return shard % wanted_.size(); }
 
   // What replicas have acknowledged.
@@ -50,6 +51,9 @@ class ShardSet {
   storage::UnitAssembler& units() const { return *units_; }
 
   // ---- Locks
+  storage::SlotLocks& slot_locks() { return slot_locks_; }
+  // A thread that uses the shards without locks, while all loops are paused or have ended, calls this first.
+  void MergeLanes() const;
   // Only the holder of this lock may wait for a shard while it holds another one. See ShardLocks::LockInPlace.
   ShardLock& cross_shard_lock() { return cross_shard_lock_; }
   // The shard that the holder of the cross-shard lock waits for, or null.
@@ -59,6 +63,9 @@ class ShardSet {
   // The number of locks that are held_long.
   std::atomic<uint32_t>& long_holds() { return long_holds_; }
   bool any_held_long() const { return long_holds_.load(std::memory_order_relaxed) != 0; }
+  // The messages that bring a new topology or role to the loops each keep a copy of this token.
+  std::shared_ptr<const void> BeginGateChange() const { return gate_changes_; }
+  bool gate_change_pending() const { return gate_changes_.use_count() > 1; }
   // AnyBusy returns a BUSY error if any storage shard has one, and AllBusy only if all do. Otherwise they return null.
   const char* AnyBusy() const;
   const char* AllBusy() const;
@@ -94,11 +101,13 @@ class ShardSet {
   std::unique_ptr<storage::UnitAssembler> units_;
   std::vector<Wanted> wanted_;  // by loop
   std::atomic<uint32_t> long_holds_{0};
+  const std::shared_ptr<const void> gate_changes_ = std::make_shared<char>();
   std::atomic<ShardHost*> awaited_{nullptr};
   std::atomic<bool> short_of_memory_{false}, dividing_excess_{false};
   std::atomic<uint64_t> eviction_floor_{0};
   ShardLock cross_shard_lock_;
   MemoryMonitor memory_monitor_;
+  storage::SlotLocks slot_locks_;
 };
 
 }  // namespace skein::node

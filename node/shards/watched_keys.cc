@@ -1,5 +1,7 @@
 #include "node/shards/watched_keys.h"
 
+#include <algorithm>
+
 #include "storage/keyspace/keyspace.h"
 
 namespace skein::node {
@@ -17,40 +19,56 @@ const std::string& WatchedKeys::NameOf(uint32_t db, std::string_view key) {
   return name_.assign(reinterpret_cast<const char*>(&db), sizeof(db)).append(key);
 }
 
-size_t WatchedKeys::Watch(uint64_t client, Shard* shard, uint32_t db, std::string_view key) {
-  std::set<uint64_t>& watchers = by_key_[NameOf(db, key)];
-  if (watchers.contains(client)) return 0;
-  // Whether it exists is found out first: an expired key goes now, which is no change for who comes now.
-  const bool exists = Exists(shard, db, key);
-  watchers.insert(client);
-  clients_[client].keys.push_back({shard, db, std::string(key), exists});
+size_t WatchedKeys::keys() const {
+  const storage::LatchLock lock(&latch_);
+  return by_key_.size();
+}
+
+size_t WatchedKeys::Watch(uint64_t client, Shard* view, uint32_t db, std::string_view key) {
+  // The lookup comes first: it deletes an expired key, which is no change for a client that begins to watch now.
+  Key watched{db, storage::KeySlot(db, key), Exists(view, db, key), std::string(key)};
+  if (!ever_used_) ever_used_ = true;
+  const storage::LatchLock lock(&latch_);
+  if (!by_key_[NameOf(db, key)].insert(client).second) return 0;
+  ++CountOf(watched.slot);
+  clients_[client].keys.push_back(std::move(watched));
   return 2 * (sizeof(Key) + key.size());  // by client and by name
 }
 
-void WatchedKeys::Drop(uint64_t client) {
+void WatchedKeys::Forget(uint64_t client) {
+  const storage::LatchLock lock(&latch_);
   const auto at = clients_.find(client);
   if (at == clients_.end()) return;
   for (const Key& key : at->second.keys) {
     const auto watched = by_key_.find(NameOf(key.db, key.name));
     watched->second.erase(client);
     if (watched->second.empty()) by_key_.erase(watched);
+    --CountOf(key.slot);
   }
   clients_.erase(at);
 }
 
-bool WatchedKeys::Changed(uint64_t client) {
+const WatchedKeys::Client* WatchedKeys::Find(uint64_t client) const {
+  const storage::LatchLock lock(&latch_);
   const auto at = clients_.find(client);
-  // The shard has been replaced since.
-  if (at == clients_.end()) return true;
-  // A key that has expired is deleted by the look at it, which is a change; where others delete it, it is only missing.
-  for (size_t i = 0; i < at->second.keys.size() && !at->second.changed; ++i) {
-    const Key& key = at->second.keys[i];
-    if (key.existed && !Exists(key.shard, key.db, key.name)) at->second.changed = true;
-  }
-  return at->second.changed;
+  return at == clients_.end() ? nullptr : &at->second;
 }
 
-void WatchedKeys::OnChange(const storage::Change& change) {
+void WatchedKeys::ForEachKey(uint64_t client, absl::FunctionRef<void(std::string_view, uint16_t)> fn) {
+  if (const Client* const found = Find(client)) {
+    for (const Key& key : found->keys) fn(key.name, key.slot);
+  }
+}
+
+bool WatchedKeys::Changed(uint64_t client, Shard* view) {
+  const Client* const found = Find(client);
+  const auto expired = [view](const Key& key) { return key.existed && !Exists(view, key.db, key.name); };
+  // The client is unknown if the shard has been replaced.
+  return found == nullptr || found->changed || std::ranges::any_of(found->keys, expired);
+}
+
+void WatchedKeys::MarkChanged(const storage::Change& change) {
+  const storage::LatchLock lock(&latch_);
   if (!change.key.empty() || change.slot != storage::kNoSlot) {
     const auto at = by_key_.find(NameOf(change.db, change.key));
     if (at == by_key_.end()) return;
@@ -61,16 +79,17 @@ void WatchedKeys::OnChange(const storage::Change& change) {
   for (auto& [id, client] : clients_) {
     for (const Key& key : client.keys) {
       if (key.db != change.db) continue;
-      const storage::Entry* const entry = key.shard->keyspace().db(key.db).Find(storage::Key(key.name));
+      const storage::Entry* const entry = shard_.keyspace().db(key.db).Find(storage::Key(key.name));
       client.changed =
-          client.changed || key.existed || (entry != nullptr && !key.shard->context().clock().IsExpired(*entry));
+          client.changed || key.existed || (entry != nullptr && !shard_.context().clock().IsExpired(*entry));
     }
   }
 }
 
 void WatchedKeys::KeepSlots(const std::function<bool(uint16_t slot)>& is_ours) {
+  const storage::LatchLock lock(&latch_);
   for (auto& [id, client] : clients_) {
-    for (const Key& key : client.keys) client.changed = client.changed || !is_ours(storage::KeySlot(key.db, key.name));
+    for (const Key& key : client.keys) client.changed = client.changed || !is_ours(key.slot);
   }
 }
 

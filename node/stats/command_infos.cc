@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "node/api/key_reach.h"
 #include "node/config/text.h"
 
 namespace skein::node {
@@ -99,6 +100,7 @@ CommandInfo* CommandInfos::Of(const CommandSpec* spec) {
     info->cheap = (spec->flags & kFlagFast) || SameName("set", spec->name);
     info->script = RunsScript(*spec);
     info->for_scripts = ScriptsMayCall(*spec);
+    info->keeps_to_keys = UsesOnlyItsKeys(*spec);
     info->publishes = std::string_view(spec->name).ends_with("publish");
     info->publishes_to_shard = std::string_view(spec->name) == "spublish";
     info->subscribes = SubscriptionOf(*spec);

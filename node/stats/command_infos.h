@@ -30,11 +30,12 @@ struct CommandInfo {
   int single_key = 0;  // argument index of its only key; 0 for any other key layout
   int field = 0;       // argument index of a hash field or set member to prefetch, or 0
   TransactionWord word = TransactionWord::kNone;
-  bool cheap = false;        // timed in groups instead of individually
-  bool waits = false;        // a blocking command
-  bool cached = false;       // identified by its name alone, so the lookup can be cached
-  bool script = false;       // runs a script or function
-  bool for_scripts = false;  // scripts may call it
+  bool cheap = false;          // timed in groups instead of individually
+  bool waits = false;          // a blocking command
+  bool cached = false;         // identified by its name alone, so the lookup can be cached
+  bool script = false;         // runs a script or function
+  bool for_scripts = false;    // scripts may call it
+  bool keeps_to_keys = false;  // see UsesOnlyItsKeys
   bool publishes = false;
   bool publishes_to_shard = false;
   std::optional<SubscriptionKind> subscribes;

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 
+#include "absl/container/flat_hash_map.h"
 #include "node/stats/command_meter.h"
 #include "storage/shard/shard.h"
 
@@ -32,7 +32,7 @@ class ReplicatedWrites {
 
   CommandMeter* const meter_;
   std::string primary_ = "?:0";
-  std::unordered_map<const storage::EffectRow*, CommandInfo*> commands_;
+  absl::flat_hash_map<const storage::EffectRow*, CommandInfo*> commands_;
   CommandInfo* running_ = nullptr;
   uint64_t began_ = 0;  // ReadCycles
 };

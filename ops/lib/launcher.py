@@ -1,6 +1,7 @@
 """Starts and stops local servers (skein-node, redis-server, valkey-server) for tests, benchmarks and chaos runs.
 
-SKEIN_LOOPS is the number of client loops of a skein-node whose directives do not choose one.
+SKEIN_LOOPS is the number of client loops of a skein-node whose directives do not choose one. SKEIN_FORCE_LOOPS
+also replaces every choice other than 1, and spreads the clients over all loops.
 """
 
 import contextlib
@@ -41,6 +42,14 @@ def arguments(directives: Mapping[str, Any]) -> list[str]:
     for name, value in directives.items():
         words += ["--" + name.replace("_", "-"), *map(str, value if isinstance(value, (list, tuple)) else [value])]
     return words
+
+
+def _with_forced_loops(binary: str, directives: Mapping[str, Any]) -> Mapping[str, Any]:
+    loops = os.environ.get("SKEIN_FORCE_LOOPS")
+    named = {name.replace("_", "-"): value for name, value in directives.items()}
+    if not loops or is_peer(binary) or str(named.get("client-loops")) == "1":
+        return directives
+    return {"clients-per-loop": 1, **named, "client-loops": loops}
 
 
 def take_crashes() -> list[str]:
@@ -86,7 +95,7 @@ class Server:
         self.clean_up()
 
     def command(self) -> list[str]:
-        return [self.binary, *arguments(self.directives)]
+        return [self.binary, *arguments(_with_forced_loops(self.binary, self.directives))]
 
     @property
     def log(self) -> pathlib.Path:

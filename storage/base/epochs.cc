@@ -1,13 +1,11 @@
 #include "storage/base/epochs.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cstdlib>
-#include <thread>
 #include <utility>
 
+#include "storage/base/latch.h"
 #include "storage/base/mutex.h"
-#include "storage/base/spin_pause.h"
 
 namespace skein::storage {
 namespace {
@@ -51,11 +49,8 @@ EpochReader::Section::Section(EpochReader* reader) : reader_(reader) {
 }
 
 void WaitForReaders() {
-  constexpr uint64_t kSpins = 300;  // longer than a section whose thread is running
   const uint64_t epoch = ++current_epoch;
-  for (uint64_t tries = 0; AnySectionBefore(epoch); ++tries) {
-    tries < kSpins ? SpinPause() : std::this_thread::sleep_for(std::chrono::microseconds(20));
-  }
+  for (uint64_t tries = 0; AnySectionBefore(epoch); ++tries) SpinOrYield(tries);
 }
 
 void RetiredMemory::List::Free() {

@@ -14,7 +14,7 @@ bool Defragmenter::Step(Keyspace& keyspace, Relocator* relocator) {
     Database& database = keyspace.db(db_);
     if (!large_.empty()) {
       StepInLargeValue(database, relocator);
-    } else if (!StepInTables(database, relocator) && !database.RelocateIndexBucket(index_bucket_++, relocator)) {
+    } else if (!StepInTables(database, relocator) && !database.RelocateIndexBucket(&index_bucket_, relocator)) {
       db_ = NextDatabase(db_);
       walk_ = {};
       index_bucket_ = 0;

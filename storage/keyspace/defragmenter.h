@@ -38,7 +38,7 @@ class Defragmenter {
 
   uint32_t db_ = 0;
   Database::Walk walk_;
-  uint32_t index_bucket_ = 0;
+  uint64_t index_bucket_ = 0;
   std::vector<LargeValue> large_;  // of one bucket at most
   uint64_t key_hits_ = 0, key_misses_ = 0, visited_bytes_ = 0;
 };

@@ -29,7 +29,7 @@ class DueIndex {
   // Replaces `before` with `after`, in logarithmic time.
   void Replace(const Due& before, const Due& after) {
     if (before == after) return;
-    if (before.at != kNoExpiry) set_.erase(before);
+    if (before.at != kNoExpiry) set_.erase(set_.find(before));
     if (after.at != kNoExpiry) set_.insert(after);
   }
   uint64_t size() const { return set_.size(); }
@@ -68,7 +68,8 @@ class DueIndex {
   };
 
   uint64_t bytes_ = 0;
-  absl::btree_set<Due, std::less<Due>, Counting<Due>> set_{std::less<Due>(), Counting<Due>(&bytes_)};
+  // A lane may add an entry at the address of a freed one, which another lane is about to remove.
+  absl::btree_multiset<Due, std::less<Due>, Counting<Due>> set_{std::less<Due>(), Counting<Due>(&bytes_)};
 };
 
 }  // namespace skein::storage

@@ -29,40 +29,40 @@ void ExpiryBounds::Lower(uint32_t group, UnixMillis at) {
   earliest_ = std::min(earliest_, at);
 }
 
-void ExpiryBounds::Resize() {
+void ExpiryBounds::Resize(uint64_t* bytes) {
   // Of the bucket from which this one is split, and into which it is merged.
   const auto parent_group = [](uint32_t bucket) { return (bucket - std::bit_floor(bucket)) / kGroupBuckets; };
   for (; buckets_ < table_.buckets(); ++buckets_) {
-    if (buckets_ % kGroupBuckets == 0) AddGroup();
+    if (buckets_ % kGroupBuckets == 0) AddGroup(bytes);
     Lower(buckets_ / kGroupBuckets, BoundOf(parent_group(buckets_)));
   }
   while (buckets_ > table_.buckets()) {
     --buckets_;
     Lower(parent_group(buckets_), BoundOf(buckets_ / kGroupBuckets));
-    if (buckets_ % kGroupBuckets == 0) RemoveGroup();
+    if (buckets_ % kGroupBuckets == 0) RemoveGroup(bytes);
   }
   if (buckets_ != 0) return;
   cursor_ = 0;
   earliest_ = kNever;
 }
 
-void ExpiryBounds::AddGroup() {
-  *bytes_ -= CapacityBytes(pages_);
+void ExpiryBounds::AddGroup(uint64_t* bytes) {
+  *bytes -= CapacityBytes(pages_);
   if (pages_.empty() || pages_.back().groups.size() == kPageGroups) pages_.emplace_back();
   std::vector<UnixMillis>& last = pages_.back().groups;
-  *bytes_ -= CapacityBytes(last);
+  *bytes -= CapacityBytes(last);
   last.push_back(kNever);
-  *bytes_ += CapacityBytes(pages_) + CapacityBytes(last);
+  *bytes += CapacityBytes(pages_) + CapacityBytes(last);
 }
 
-void ExpiryBounds::RemoveGroup() {
+void ExpiryBounds::RemoveGroup(uint64_t* bytes) {
   std::vector<UnixMillis>& last = pages_.back().groups;
   last.pop_back();
   if (!last.empty()) return;
-  *bytes_ -= CapacityBytes(pages_) + CapacityBytes(last);
+  *bytes -= CapacityBytes(pages_) + CapacityBytes(last);
   pages_.pop_back();
   if (pages_.size() * 4 <= pages_.capacity()) pages_.shrink_to_fit();
-  *bytes_ += CapacityBytes(pages_);
+  *bytes += CapacityBytes(pages_);
 }
 
 uint32_t ExpiryBounds::ReadGroup(uint32_t group, UnixMillis now, std::vector<const Entry*>* due) {
@@ -89,7 +89,15 @@ uint32_t ExpiryBounds::ReadGroup(uint32_t group, UnixMillis now, std::vector<con
   return std::max(1U, expired + others / kReadsPerWork);
 }
 
-ExpiryBounds::Step ExpiryBounds::Sweep(UnixMillis now, uint32_t budget, std::vector<const Entry*>* due) {
+bool ExpiryBounds::MayReadGroup(uint32_t group, absl::FunctionRef<bool(const Bucket&)> may_read) const {
+  for (uint32_t i = group * kGroupBuckets; i < std::min((group + 1) * kGroupBuckets, buckets_); ++i) {
+    if (!may_read(*table_.BucketAt(i))) return false;
+  }
+  return true;
+}
+
+ExpiryBounds::Step ExpiryBounds::Sweep(UnixMillis now, uint32_t budget, absl::FunctionRef<bool(const Bucket&)> may_read,
+                                       std::vector<const Entry*>* due) {
   if (cursor_ == 0) {
     if (earliest_ >= now) return {};
     earliest_ = kNever;
@@ -101,6 +109,9 @@ ExpiryBounds::Step ExpiryBounds::Sweep(UnixMillis now, uint32_t budget, std::vec
     const bool enters = cursor_ % kPageGroups == 0;
     if (enters && page.earliest >= now) {
       cursor_ += kPageGroups;
+    } else if (BoundOf(cursor_) < now && !MayReadGroup(cursor_, may_read)) {
+      if (cursor_ == 0) earliest_ = page.earliest;  // so that the sweep begins again
+      return {work, true, true};
     } else {
       if (enters) {
         page.earliest = kNever;

@@ -11,6 +11,8 @@ namespace skein::storage {
 
 class KeyObserver {
  public:
+  // Returns false only if the two callbacks for keys do nothing for this key. Several threads may call it at once.
+  virtual bool MayObserve(std::string_view key) const = 0;
   // The key still has this entry, which is about to be changed, replaced or deleted.
   virtual void BeforeKeyChange(const Key& key, const Entry& entry) = 0;
   // The key has been created or changed, and now has this entry.

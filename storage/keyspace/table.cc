@@ -181,14 +181,24 @@ void Table::Append(Bucket* head, uint64_t word, TableContext* context) {
 }
 
 void Table::Insert(uint64_t hash, Entry* entry, TableContext* context, size_t bytes) {
+  InsertWithoutSplit(hash, entry, context, bytes);
+  if (NeedsSplit()) Split(context);
+}
+
+bool Table::NeedsSplit() const { return size_ > GrowAbove(buckets_) && buckets_ < kMaxBuckets; }
+
+const Bucket* Table::ChainReadBySplit() const {
+  return buckets_ < (1u << kTagIndexBits) ? nullptr : At(buckets_ - FloorPow2(buckets_));
+}
+
+void Table::InsertWithoutSplit(uint64_t hash, Entry* entry, TableContext* context, size_t bytes) {
   if (buckets_ == 0) {
     AddLast(context);
   }
   Bucket* const head = At(IndexOf(hash));
   BeforeBucketChange(head, context);
   Append(head, TagOf(hash) | SizedPointer(entry, bytes), context);
-  ++size_;
-  if (size_ > GrowAbove(buckets_) && buckets_ < kMaxBuckets) Split(context);
+  StoreShared(size_, size_ + 1);
 }
 
 void Table::Replace(Position at, Entry* entry, TableContext* context, size_t bytes) {
@@ -213,7 +223,7 @@ void Table::Erase(Position at, TableContext* context) {
     FreeLines(b, 1, context);
     --context->overflow_buckets;
   }
-  --size_;
+  StoreShared(size_, size_ - 1);
   if (size_ == 0) {
     while (buckets_ > 1) RemoveLast(context);  // at most a few: see ShrinkBelow
     RemoveLast(context);

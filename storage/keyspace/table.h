@@ -85,6 +85,8 @@ struct alignas(64) Bucket {
   Bucket* next() const { return reinterpret_cast<Bucket*>(link & kPointerMask); }
   const Bucket* PeekNext() const { return reinterpret_cast<Bucket*>(LoadShared(link) & kPointerMask); }
   // NOLINTEND(performance-no-int-to-ptr)
+  // The highest byte of the hash with which the entry was inserted.
+  static uint8_t HighByteOf(uint64_t word) { return static_cast<uint8_t>(word >> 48); }
   static size_t SizeHintOf(uint64_t word) { return kSizeHints[word & kSizeMask]; }
   // Bit i is set if word i has this tag, or is empty and the tag is 0. A search with branches would be mispredicted
   // for most keys.
@@ -137,6 +139,7 @@ class alignas(32) Table {
   }
 
   uint64_t size() const { return size_; }
+  uint64_t PeekSize() const { return LoadShared(size_); }
   uint32_t buckets() const { return buckets_; }
 
   Position Find(uint64_t hash, std::string_view key) const;
@@ -144,6 +147,12 @@ class alignas(32) Table {
   Position FindEntry(uint64_t hash, const Entry* entry) const;
   // `entry`'s key is not in the table. Splits at most one bucket. `bytes`: how much of the entry to prefetch.
   void Insert(uint64_t hash, Entry* entry, TableContext* context, size_t bytes = 0);
+  // These are the steps of Insert, for an owner that cannot always read all entries. A split may be postponed.
+  void InsertWithoutSplit(uint64_t hash, Entry* entry, TableContext* context, size_t bytes = 0);
+  bool NeedsSplit() const;
+  // The chain whose entries Split will read, or null if their tags are enough.
+  const Bucket* ChainReadBySplit() const;
+  void Split(TableContext* context);
   // Merges at most one pair of buckets.
   void Erase(Position at, TableContext* context);
   // Puts another entry of the same key in its place.
@@ -275,7 +284,6 @@ class alignas(32) Table {
   }
 
   void Append(Bucket* head, uint64_t word, TableContext* context);
-  void Split(TableContext* context);
   void Merge(TableContext* context);
   void FreeChain(Bucket* head, TableContext* context);
   // Makes room for, or gives back the room of, the bucket with the highest number.

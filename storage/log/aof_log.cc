@@ -6,6 +6,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/copy_once.h"
+#include "storage/base/lock_probe.h"
 #include "storage/log/effect_text.h"
 
 namespace skein::storage {
@@ -135,6 +136,7 @@ void AofLog::Recycle() {
 
 void AofLog::Write(BlockingSection blocking) {
   if (writer_->WriteHere(blocking) == AofWriter::LoopWrite::kNotWritten) writer_->Nudge();
+  NoteLockStep(LockStep::kResume);
 }
 
 // ---- Replication ---------------------------------------------------------------------------------------------------

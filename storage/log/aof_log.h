@@ -85,6 +85,7 @@ class AofLog final : public RecordLog {
   void Encode(const LoggedEffect& effect);
   absl::Status WhyNot() const;
   void Store(RecordKind kind, std::string_view record, bool disposable) override;
+  bool StoresTogether(size_t bytes) const override { return bytes <= tail_.room(); }
   bool has_open_record() const override { return header_ != nullptr; }
   UnitWatermark* watermark() const override { return watermark_; }
   void CopyToBacklog();

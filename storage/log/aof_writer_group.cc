@@ -5,6 +5,7 @@
 #include <string>
 
 #include "glog/logging.h"
+#include "storage/base/lock_probe.h"
 #include "storage/base/spin_pause.h"
 #include "storage/log/aof_writer.h"
 #include "storage/log/record.h"
@@ -35,6 +36,7 @@ AofWriter::LoopWrite AofWriter::WriteHere(BlockingSection blocking) {
   if (fsync() == AppendFsync::kAlways || syncing()) return LoopWrite::kNotWritten;
   std::unique_lock<std::mutex> pen(pen_, std::try_to_lock);
   if (!pen.owns_lock()) {
+    NoteLockStep(LockStep::kWait, &pen_);
     // Another loop's write ends sooner than the writer thread would wake up.
     const Clock::time_point deadline = Clock::now() + kOtherWrite;
     while (written() < wanted && !pen.try_lock()) {
@@ -48,9 +50,11 @@ AofWriter::LoopWrite AofWriter::WriteHere(BlockingSection blocking) {
   if (!MayStandIn() || published - written() > kMostHere) return LoopWrite::kNotWritten;
   const Clock::time_point began = Clock::now();
   if (began < slow_until_) return LoopWrite::kNotWritten;
+  NoteLockStep(LockStep::kLockLatch, &pen_);
   Gather(published);
   absl::Status put;
   const bool on_loop = blocking([&] { put = PutGroup(); });
+  NoteLockStep(LockStep::kUnlockLatch, &pen_);
   if (!EndTry(put)) return on_loop ? LoopWrite::kNotWritten : LoopWrite::kLoopMoved;
   const Clock::duration took = Clock::now() - began;
   if (took > kPatience) slow_until_ = began + kRespite * took;

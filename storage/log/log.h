@@ -1,7 +1,7 @@
 // A shard's log: the single point where its LSNs are issued. A record has the same LSN in the files, in the backlog and
 // on a replica.
 //
-// The holder of the shard's lock appends, and any loop writes whole records to the file. The shard's writer thread
+// One thread at a time appends, and any loop writes whole records to the file. The shard's writer thread
 // syncs it and publishes what is durable. What a command does is one record, which is there whole or not at all after
 // any crash. Formats: storage/FORMAT.md.
 #ifndef SKEIN_STORAGE_LOG_LOG_H_
@@ -28,15 +28,10 @@ enum class AppendFsync : uint8_t { kAlways, kEverySec, kNo };
 // the caller must then touch nothing that belongs to the loop.
 using BlockingSection = absl::FunctionRef<bool(absl::FunctionRef<void()> io)>;
 
-class Log {
+// Turns effects into records.
+class EffectSink {
  public:
-  virtual ~Log() = default;
-
-  // ---- With the shard's lock
-  // Whether a write command may start. OK, or: Unavailable "room" (buffer full: park the session, try again on the
-  // durable callback), FailedPrecondition with the MISCONF text (writes are off, and why). A command that has started
-  // may always append.
-  virtual absl::Status MayWrite() const = 0;
+  virtual ~EffectSink() = default;
 
   // Adds one effect to the open record, opening it if there is none. `db` and `slot` are the effect's: a second
   // database inside a record is written as SELECT, a second slot makes the record's slot kNoSlot. Copies the arguments.
@@ -45,6 +40,15 @@ class Log {
   // Closes the open record with the time of the command and issues its LSN: the end position, or 0 if no effect was
   // appended since the last call. No I/O happens here (see Write).
   virtual Lsn EndRecord(UnixMillis time) = 0;
+};
+
+class Log : public EffectSink {
+ public:
+  // ---- With the shard's lock
+  // Whether a write command may start. OK, or: Unavailable "room" (buffer full: park the session, try again on the
+  // durable callback), FailedPrecondition with the MISCONF text (writes are off, and why). A command that has started
+  // may always append.
+  virtual absl::Status MayWrite() const = 0;
 
   // Appends a time record, outside of any open record, if something has been appended since the last one. The loop
   // calls it about once a second; so the log tells how long it was silent.

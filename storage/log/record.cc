@@ -87,6 +87,8 @@ uint16_t RawSlot(const char* header) { return Get<uint16_t>({header, kRecordHead
 
 uint64_t RawBodySize(const char* header) { return Get<uint64_t>({header, kRecordHeaderSize}, kBodySizeAt); }
 
+void SetRawLsn(char* header, Lsn lsn) { Put(header, kLsnAt, lsn); }
+
 bool HasChecksums(const char* header) { return Get<uint64_t>({header, kRecordHeaderSize}, kBodyCrcAt) != 0; }
 
 size_t SummedRecordsSize(std::string_view bytes, Lsn lsn) {

@@ -55,6 +55,8 @@ void SumRecordHeader(char* header, uint32_t body_crc);
 uint64_t RawBodySize(const char* header);
 // Likewise its slot.
 uint16_t RawSlot(const char* header);
+// Changes the LSN of an encoded header that has no checksums yet.
+void SetRawLsn(char* header, Lsn lsn);
 // Whether the checksums of an encoded header have been filled in.
 bool HasChecksums(const char* header);
 // The size of the complete records at the start of `bytes` that are consecutive from `lsn` on and have checksums, which

@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "glog/logging.h"
+#include "storage/base/copy_once.h"
 #include "storage/log/unit_watermark.h"
 
 namespace skein::storage {
@@ -28,8 +30,30 @@ absl::Status RecordLog::AppendRecords(std::string_view records, bool disposable)
   if (absl::Status status = TakeRecords(records, end(), &taken_, &begun_); !status.ok()) return status;
   // The reigns first, so that StateOf never counts their records as those of an earlier reign.
   for (const Reign& reign : begun_) history_.Add(reign);
+  UnixMillis latest = 0;
+  const auto is_data = [&latest](const RecordView& record) {
+    latest = std::max(latest, record.header.time);
+    return record.header.kind == RecordKind::kData;
+  };
+  if (taken_.size() > 1 && records.size() < kLeastReleased && StoresTogether(records.size()) &&
+      std::ranges::all_of(taken_, is_data)) {
+    Put(RecordKind::kData, latest, records);
+    return absl::OkStatus();
+  }
   for (const RecordView& record : taken_) Put(record.header.kind, record.header.time, record.bytes, disposable);
   return absl::OkStatus();
+}
+
+void RecordLog::AppendStaged(std::span<char> records, UnixMillis latest) {
+  DCHECK(!follows_);
+  const bool together = StoresTogether(records.size()), disposable = records.size() >= kLeastReleased;
+  const Lsn start = end();
+  for (size_t at = 0, size = 0; at < records.size(); at += size) {
+    size = kRecordHeaderSize + RawBodySize(&records[at]);
+    SetRawLsn(&records[at], start + at);
+    if (!together) Put(RecordKind::kData, latest, {&records[at], size}, disposable);
+  }
+  if (together) Put(RecordKind::kData, latest, {records.data(), records.size()}, disposable);
 }
 
 Lsn RecordLog::BeginReign(uint64_t epoch, UnixMillis now) {

@@ -33,6 +33,10 @@ class RecordLog : public Log {
   Lsn BeginReign(uint64_t epoch, UnixMillis now) final;
   void set_follows(bool yes) final { follows_ = yes; }
   const std::vector<Reign>& history() const final { return history_.all(); }
+  // Gives LSNs to whole data records (staged_log.h), and appends them. `latest` is the latest of their times. The
+  // content of `records` is undefined afterwards.
+  void AppendStaged(std::span<char> records, UnixMillis latest);
+
   // The reigns that began before `lsn`. Any thread.
   std::vector<Reign> HistoryUpTo(Lsn lsn) const { return history_.UpTo(lsn); }
   // Sets an upper bound for the times of a reopened log's records. Call it before the shard uses the log.
@@ -85,6 +89,8 @@ class RecordLog : public Log {
  private:
   // Stores a whole record, which starts at end().
   virtual void Store(RecordKind kind, std::string_view record, bool disposable) = 0;
+  // Whether one call of Store may take several data records of this total size.
+  virtual bool StoresTogether(size_t /*bytes*/) const { return true; }
   virtual bool has_open_record() const = 0;
   virtual UnitWatermark* watermark() const { return nullptr; }
 

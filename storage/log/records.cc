@@ -39,7 +39,10 @@ absl::Status TakeRecords(std::string_view bytes, Lsn at, std::vector<RecordView>
         break;
     }
     const size_t size = kRecordHeaderSize + header->body_size;
-    records->push_back({*header, bytes.substr(0, size)});
+    // Copying a temporary whose fields have just been written would stall the processor.
+    RecordView& record = records->emplace_back();
+    record.bytes = bytes.substr(0, size);
+    record.header = *header;
     bytes.remove_prefix(size);
     at += size;
   }

@@ -57,6 +57,13 @@ class AccessTracker {
   // Ignores the hints for missing keys, other shards and another policy. Returns false if they are malformed.
   bool ApplyHints(std::string_view hints, UnixMillis now);
 
+  // For a lane: takes the settings of the shard's own tracker.
+  void Follow(const AccessTracker& owner) {
+    rule_ = owner.rule_;
+    collects_hints_ = owner.collects_hints_;
+  }
+  void Merge(AccessTracker* lane) { hints_.Merge(&lane->hints_); }
+
  private:
   // Counters decay by this node's clock, and only while it runs: a log has no reads that would make up for the decay.
   UnixMillis AccessTime() const { return rule_.counts && clock_.replaying ? WallClock() : clock_.RealTime(); }

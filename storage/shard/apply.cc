@@ -140,6 +140,13 @@ absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_
   return absl::OkStatus();
 }
 
+void ReplayEffect(Shard& shard, const ParsedEffects& parsed, const ParsedEffect& effect) {
+  const AppliedEffect applied = parsed.Applied(effect);
+  TouchForEffect(shard.context(), *effect.row, applied);
+  effect.row->Apply(shard, applied);
+  shard.effect_log().NoteLevel(LevelIn(effect.db, effect.row->level));
+}
+
 absl::Status Shard::ApplyRecord(uint32_t db, UnixMillis time, std::string_view body) {
   const RecordRef record{db, time, body};
   size_t applied;
@@ -182,12 +189,8 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
   for (size_t i = 0; i < ends.size(); ++i) {
     context_.clock().now = records[i].time;
     for (; at < ends[i]; ++at) {
-      const ParsedEffect& e = effects[at];
-      const AppliedEffect effect{e.db, e.key, parsed.WordsOf(e), e.event};
-      TouchForEffect(context_, *e.row, effect);
-      e.row->Apply(*this, effect);
-      effect_log().NoteLevel(LevelIn(e.db, e.row->level));
-      if (on_applied) on_applied(*e.row, effect);
+      ReplayEffect(*this, parsed, effects[at]);
+      if (on_applied) on_applied(*effects[at].row, parsed.Applied(effects[at]));
     }
     effect_log().EndReplayedRecord();
   }

@@ -65,10 +65,10 @@ TEST(ExpiryBounds, TheWorkDependsOnTheExpiredKeysOnly) {
     db.Insert(name, EntryOps::NewString(name, StringValue::Of("v"), i < kKeys - kDue ? 1000 : 10, 0));
   }
   std::vector<const Entry*> due;
-  EXPECT_EQ(db.expiry_bounds().Sweep(10, kKeys, &due).work, 0U);
-  EXPECT_LT(db.expiry_bounds().Sweep(11, kKeys, &due).work, 10 * kDue);
+  EXPECT_EQ(db.SweepExpired(10, kKeys, &due).work, 0U);
+  EXPECT_LT(db.SweepExpired(11, kKeys, &due).work, 10 * kDue);
   EXPECT_EQ(due.size(), kDue);
-  EXPECT_EQ(db.expiry_bounds().Sweep(1000, kKeys, &due).work, 0U);
+  EXPECT_EQ(db.SweepExpired(1000, kKeys, &due).work, 0U);
 }
 
 TEST_F(BackgroundWorkTest, NoExpiredKeyIsMissedWhileTheIndexGrowsAndShrinks) {

@@ -12,9 +12,22 @@
 
 namespace skein::storage {
 
-EffectLog::EffectLog(Log* log, const ShardClock* clock) : log_(log), clock_(*clock) {}
+EffectLog::EffectLog(Log* log, const ShardClock* clock) : log_(log), sink_(log), clock_(*clock) {}
 
 EffectLog::~EffectLog() = default;
+
+void EffectLog::set_log(Log* log) { sink_ = log_ = log; }
+
+void EffectLog::Follow(const EffectLog& owner, EffectSink* staged) {
+  log_ = owner.log_;
+  sink_ = staged;
+  level_ = owner.level_;
+}
+
+void EffectLog::Merge(EffectLog* lane) {
+  changes_ += std::exchange(lane->changes_, 0);
+  NoteLevel(std::exchange(lane->highest_level_, 0));
+}
 
 void EffectLog::AddListener(std::unique_ptr<EffectListener> listener) { listeners_.push_back(std::move(listener)); }
 
@@ -62,7 +75,7 @@ void EffectLog::Write(uint32_t db, uint16_t slot, Verb verb, std::string_view ev
   effect.disposable = disposable && releases();
   if (deferred_ != nullptr) [[unlikely]]
     return deferred_->Append(*log_, db, slot, effect, releases());
-  log_->AppendEffect(db, slot, effect);
+  sink_->AppendEffect(db, slot, effect);
 }
 
 [[gnu::flatten]] void EffectLog::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
@@ -78,7 +91,7 @@ Lsn EffectLog::EndRecord() {
     if (log_ != nullptr) deferred_->End(*log_);
     deferred_.reset();
   }
-  return log_ == nullptr ? 0 : log_->EndRecord(clock_.RealTime());
+  return log_ == nullptr ? 0 : sink_->EndRecord(clock_.RealTime());
 }
 
 }  // namespace skein::storage

@@ -17,6 +17,7 @@ namespace skein::storage {
 
 class DeferredEffects;
 class EffectListener;
+class EffectSink;
 class KeyObserver;
 class Log;
 enum class Verb : uint8_t;
@@ -29,10 +30,15 @@ class EffectLog {
 
   Log* log() const { return log_; }
   // Call this between commands. The new log, which may be null, continues the LSNs of the old one.
-  void set_log(Log* log) { log_ = log; }
+  void set_log(Log* log);
+  // For a lane: takes the settings of the shard's own EffectLog, but writes the records for its log to `staged`.
+  void Follow(const EffectLog& owner, EffectSink* staged);
+  // Takes over the counts of a lane.
+  void Merge(EffectLog* lane);
   // Call these between commands.
   void AddListener(std::unique_ptr<EffectListener> listener);
   void RemoveListeners();
+  bool has_listeners() const { return !listeners_.empty(); }
   // See Shard::ObserveKeys.
   void set_key_observer(KeyObserver* observer) { key_observer_ = observer; }
   // Whether the log or a listener reads the arguments of effects.
@@ -75,6 +81,7 @@ class EffectLog {
   void EndListenersRecord();
 
   Log* log_;
+  EffectSink* sink_;  // log_, except in a lane
   const ShardClock& clock_;
   std::vector<std::unique_ptr<EffectListener>> listeners_;
   KeyObserver* key_observer_ = nullptr;

@@ -13,7 +13,7 @@ namespace skein::storage {
 Evicted Eviction::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64_t limit, uint64_t floor) {
   DCHECK(expiration_.enabled());
   Evicted gone;
-  const uint64_t before = context_.keyspace().entry_bytes();
+  const uint64_t before = context_.keyspace().RunningEntryBytes();
   const auto pinned = [this](uint32_t db, std::string_view key) {
     return !context_.migration().pinned_slots().MayEvict(db, key);
   };
@@ -24,10 +24,10 @@ Evicted Eviction::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64_t l
     gone.spared = spared;
     if (!next.has_value()) break;
     ++gone.keys;
-    DeleteKey(context_, expiration_, next->db, next->key, "evicted");
-    gone.bytes = before - context_.keyspace().entry_bytes();
+    // A key whose time has passed counts as expired instead.
+    if (DeleteKey(context_, expiration_, next->db, next->key, "evicted")) ++evicted_keys_;
+    gone.bytes = before - context_.keyspace().RunningEntryBytes();
   }
-  evicted_keys_ += gone.keys;
   return gone;
 }
 

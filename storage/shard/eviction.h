@@ -29,6 +29,7 @@ class Eviction {
   // Summarizes the last sample of keys.
   const EvictionSurvey& survey() { return evictor_.survey(); }
 
+  void Seed(uint64_t seed) { evictor_.Seed(seed); }
   uint64_t evicted_keys() const { return evicted_keys_; }
   void AddStats(const Eviction& other) { evicted_keys_ += other.evicted_keys_; }
   void ResetStats() { evicted_keys_ = 0; }

@@ -70,6 +70,17 @@ TEST_F(EvictionTest, TheLeastRecentlyUsedGoFirst) {
   EXPECT_EQ(shard_.eviction().evicted_keys(), 400u);
 }
 
+TEST_F(EvictionTest, AVictimThatHasExpiredCountsOnlyAsExpired) {
+  shard_.Begin(now_);
+  Set(0, now_ + 1);
+  Set(1);
+  shard_.End();
+  now_ += 2;
+  EXPECT_EQ(Evict({.first = First::kAny}, 2).keys, 2u);
+  EXPECT_EQ(shard_.expiration().stats().keys, 1u);
+  EXPECT_EQ(shard_.eviction().evicted_keys(), 1u);
+}
+
 TEST_F(EvictionTest, KeysBelowTheFloorStay) {
   const EvictionRule rule{.first = First::kSoonestGone, .only_expiring = true};
   shard_.Begin(now_);

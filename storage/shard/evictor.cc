@@ -84,6 +84,8 @@ Evictor::Choice Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule
   survey_.keys = keys;
   // After so many tries that find only exempt keys, hardly another key is left.
   constexpr int kMostTries = 256;
+  // Other threads may hold the few slots that have keys.
+  constexpr int kMostTriesInLane = 3;
   bool fresh = false;  // the pool has a sample of this call
   for (int i = 0; keys != 0 && i < kMostTries; ++i) {
     if (rule.first == EvictionRule::First::kAny) {
@@ -96,6 +98,7 @@ Evictor::Choice Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule
       Gather(keyspace, rule, access, now, exempt);
       fresh = true;
     }
+    if (kept_.empty() && InLane() && i >= kMostTriesInLane) break;
     if (kept_.empty()) continue;
     const Scored best = kept_.back();
     // Since it was sampled it may have gone, been used, or lost its time to live.

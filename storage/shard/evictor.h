@@ -39,6 +39,8 @@ class Evictor {
               uint64_t floor, Exempt exempt);
   // Summarizes the last sample of keys.
   const EvictionSurvey& survey();
+  // Lanes need different seeds, or they would all sample the same keys.
+  void Seed(uint64_t seed) { random_state_ ^= seed; }
 
  private:
   struct Scored {

@@ -83,13 +83,14 @@ bool Expiration::OmitIfExpired(uint32_t db, const Entry& entry) {
   }
 }
 
-uint32_t Expiration::ExpireDueKeys(uint32_t db, uint32_t budget) {
+uint32_t Expiration::ExpireDueKeys(uint32_t db, uint32_t budget, bool* blocked) {
   // For keys that cannot be deleted now, such as those of an import.
   constexpr UnixMillis kRetryMillis = 1000;
   Database& database = context_.keyspace().db(db);
   std::vector<const Entry*> due;
-  const ExpiryBounds::Step step = database.expiry_bounds().Sweep(context_.clock().now, budget, &due);
+  const ExpiryBounds::Step step = database.SweepExpired(context_.clock().now, budget, &due);
   schedule_->position(db).keys_due = step.more;
+  *blocked |= step.blocked;
   std::vector<Key> keys;
   keys.reserve(due.size());
   Prefetcher prefetcher;
@@ -100,7 +101,7 @@ uint32_t Expiration::ExpireDueKeys(uint32_t db, uint32_t budget) {
     key.bytes = name.assign(key.bytes);
     const uint64_t before = stats_.keys;
     DeleteExpired(db, key);
-    if (stats_.keys == before) database.expiry_bounds().Schedule(key.hash, context_.clock().now + kRetryMillis);
+    if (stats_.keys == before) database.ScheduleExpiry(key, context_.clock().now + kRetryMillis);
   }
   return step.work;
 }
@@ -117,7 +118,7 @@ uint32_t Expiration::ExpireDueFieldsOf(uint32_t db, const Key& key, const Entry&
 }
 
 uint32_t Expiration::ExpireDueFields(uint32_t db, uint32_t budget) {
-  if (!DeletesExpiredFields()) return 0;
+  if (InLane() || !DeletesExpiredFields()) return 0;
   ExpirySchedule::Position& position = schedule_->position(db);
   uint32_t used = 0;
   while (used < budget) {
@@ -152,15 +153,23 @@ Expiration::Slice Expiration::ExpireSome(uint32_t max_keys) {
   const uint64_t before = stats_.keys;
   schedule_->Refill(context_.keyspace(), context_.clock().now);
   uint64_t used = 0;
+  bool blocked = false;
   for (size_t left = schedule_->size(); left > 0 && used < max_keys; --left) {
     const uint32_t db = schedule_->Pop();
     const uint32_t fields = ExpireDueFields(db, max_keys);
     used += fields;
-    if (context_.keyspace().db(db).expiring() != 0) used += ExpireDueKeys(db, max_keys);
+    if (context_.keyspace().db(db).expiring() != 0) used += ExpireDueKeys(db, max_keys, &blocked);
     if (fields == max_keys || (context_.keyspace().db(db).expiring() != 0 && schedule_->position(db).keys_due))
       schedule_->Push(db);
   }
-  return {static_cast<uint32_t>(stats_.keys - before), schedule_->size() != 0};
+  return {static_cast<uint32_t>(stats_.keys - before), schedule_->size() != 0, blocked};
+}
+
+bool Expiration::HasDueParts() const {
+  return std::ranges::any_of(context_.keyspace().used_databases(), [this](uint32_t db) {
+    const UnixMillis first = context_.keyspace().db(db).part_due_after({}).at;
+    return first != kNoExpiry && first < context_.clock().now;
+  });
 }
 
 }  // namespace skein::storage

@@ -29,8 +29,9 @@ class Expiration {
     uint64_t active_fields = 0;  // the fields among those that the active cycle deleted
   };
   struct Slice {
-    uint32_t expired;  // keys
-    bool more_due;     // call again soon
+    uint32_t expired;      // keys
+    bool more_due;         // call again soon
+    bool blocked = false;  // a lane has met a slot that another thread holds
   };
 
   // `context` outlives this.
@@ -63,8 +64,15 @@ class Expiration {
   void set_deletes_omitted(bool yes) { deletes_omitted_ = yes; }
 
   // One step of the active cycle: examines about `max_keys` keys and as many fields, the earliest first. Only if
-  // enabled.
+  // enabled. A lane expires only whole keys, and keeps their slots claimed.
   Slice ExpireSome(uint32_t max_keys);
+  // Whether fields or messages have expired, which only a thread with exclusive access can delete.
+  bool HasDueParts() const;
+  // For a lane: takes the settings of the shard's own Expiration.
+  void Follow(const Expiration& owner) {
+    enabled_ = owner.enabled_;
+    deletes_omitted_ = owner.deletes_omitted_;
+  }
 
   const Stats& stats() const { return stats_; }
   void AddStats(const Stats& more);
@@ -74,7 +82,7 @@ class Expiration {
   void DeleteOmitted();
   bool DeletesExpiredFields() const;
   // Both return how much of `budget` they used.
-  uint32_t ExpireDueKeys(uint32_t db, uint32_t budget);
+  uint32_t ExpireDueKeys(uint32_t db, uint32_t budget, bool* blocked);
   uint32_t ExpireDueFields(uint32_t db, uint32_t budget);
   // Returns the number of fields deleted.
   uint32_t ExpireDueFieldsOf(uint32_t db, const Key& key, const Entry& entry, uint32_t limit);

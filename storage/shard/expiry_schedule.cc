@@ -13,7 +13,7 @@ void ExpirySchedule::Refill(const Keyspace& keyspace, UnixMillis now) {
   refilled_ = now;
   for (uint32_t seen = 0, added = 0; seen < keyspace.database_ids().size() && added < kMostAdded; ++seen) {
     const Database& db = keyspace.db(next_);
-    if (!queued_[DatabaseIndex(next_)] && (db.expiring() != 0 || db.partly_expiring() != 0)) {
+    if (!queued_[DatabaseIndex(next_)] && (db.expiring() != 0 || (!InLane() && db.partly_expiring() != 0))) {
       Push(next_);
       ++added;
     }

@@ -7,16 +7,17 @@
 
 namespace skein::storage {
 
-void Notifier::NoteKeyCount(uint32_t db) { keys_before_effect_ = keyspace_.db(db).size(); }
+void Notifier::NoteKeyCount(uint32_t db) { keys_before_effect_ = keyspace_.db(db).RunningSize(); }
 
 [[gnu::noinline]] void Notifier::ReportIfNew(const Change& change) {
-  const bool grown = keyspace_.db(change.db).size() > std::exchange(keys_before_effect_, UINT64_MAX);
+  const std::optional<uint64_t> before = std::exchange(keys_before_effect_, std::nullopt);
+  const bool grown = before.has_value() && static_cast<int64_t>(keyspace_.db(change.db).RunningSize() - *before) > 0;
   if (change.slot != kNoSlot && (grown || change.event == "restore"))
     ReportKeyEvent(change.db, change.slot, change.key, "new");
 }
 
 void Notifier::ReportNewKey(uint32_t db, const Key& key) {
-  keys_before_effect_ = UINT64_MAX;
+  keys_before_effect_.reset();
   if (reports_new_keys_) ReportKeyEvent(db, key.slot, key.bytes, "new");
 }
 

@@ -4,6 +4,7 @@
 #define SKEIN_STORAGE_SHARD_NOTIFIER_H_
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -45,11 +46,12 @@ class MutationObserver {
 class Notifier {
  public:
   // Both arguments must outlive this object.
-  Notifier(const Keyspace* keyspace, const PinnedSlots* pinned) : keyspace_(*keyspace), pinned_(*pinned) {}
+  Notifier(Keyspace* keyspace, const PinnedSlots* pinned) : keyspace_(*keyspace), pinned_(*pinned) {}
 
   void AddObserver(MutationObserver* observer) { observers_.push_back(observer); }
   // Whether observers get the event "new". Default false.
   void set_reports_new_keys(bool yes) { reports_new_keys_ = yes; }
+  bool reports_new_keys() const { return reports_new_keys_; }
 
   // Call these two before and after a change. A key is new if its database has grown in between.
   void BeforeChange(uint32_t db) {
@@ -75,12 +77,12 @@ class Notifier {
   void NoteKeyCount(uint32_t db);
   void ReportIfNew(const Change& change);
 
-  const Keyspace& keyspace_;
+  Keyspace& keyspace_;
   const PinnedSlots& pinned_;
   std::vector<MutationObserver*> observers_;
   // The number of keys in the current effect's database before the change. It is reset once a new key has been
   // reported.
-  uint64_t keys_before_effect_ = UINT64_MAX;
+  std::optional<uint64_t> keys_before_effect_;
   bool reports_new_keys_ = false;
 };
 

@@ -28,6 +28,7 @@ struct ParsedEffects {
   std::vector<ParsedEffect> effects;
 
   LoggedEffect::Words WordsOf(const ParsedEffect& e) const { return {words.data() + e.begin, e.end - e.begin}; }
+  AppliedEffect Applied(const ParsedEffect& e) const { return {e.db, e.key, WordsOf(e), e.event}; }
   EffectKeys KeysOf(const ParsedEffect& e) const { return e.row->shape.Keys(e.db, e.key.bytes, WordsOf(e)); }
 };
 
@@ -35,6 +36,8 @@ struct ParsedEffects {
 // `notes` gets the standby notes (standby_positions.h).
 absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_view body, ParsedEffects* parsed,
                           std::vector<std::string_view>* notes = nullptr);
+// Applies an effect at the shard's time. The shard's clock must be replaying.
+void ReplayEffect(Shard& shard, const ParsedEffects& parsed, const ParsedEffect& effect);
 
 }  // namespace skein::storage
 

@@ -15,8 +15,14 @@
 
 namespace skein::storage {
 
-Shard::Shard(const ShardOptions& options, Log* log)
-    : context_(options, log),
+Shard::Shard(const ShardOptions& options, Log* log) : Shard(options, log, nullptr, nullptr) {}
+
+Shard::Shard(Shard* owner, KeyspaceLane* lane) : Shard(owner->context_.options(), nullptr, owner, lane) {}
+
+Shard::Shard(const ShardOptions& options, Log* log, Shard* owner, KeyspaceLane* lane)
+    : owner_(owner != nullptr ? *owner : *this),
+      lane_(lane),
+      context_(options, log, owner != nullptr ? &owner->keyspace() : nullptr),
       expiration_(&context_),
       eviction_(std::make_unique<Eviction>(&context_, &expiration_)),
       library_store_(&context_, &definitions_.libraries),
@@ -159,9 +165,14 @@ uint64_t Shard::used_bytes() const { return keyspace().bytes() + snapshots_.kept
 uint64_t Shard::reclaiming_bytes() const { return keyspace().reclaiming_bytes(); }
 
 Shard::Memory Shard::memory() const {
+  Memory memory = transient_memory();
+  memory.live = keyspace().live_bytes();
+  return memory;
+}
+
+Shard::Memory Shard::transient_memory() const {
   const BorrowedValues::Retained values = keyspace().reclaimer()->borrowed().retained();
   Memory memory{.lazy_free = reclaiming_bytes(), .snapshot_retained = values.bytes, .largest_retained = values.largest};
-  memory.live = keyspace().live_bytes();
   memory.snapshot_buffer = snapshots_.buffer_bytes();
   memory.snapshot_retained += snapshots_.detached_bytes();
   return memory;

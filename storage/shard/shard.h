@@ -2,6 +2,7 @@
 // connects the parts below, none of which knows Shard. To change data, pass context() to an effect (write_context.h).
 //
 // Thread: the holder of the node's lock for it; nothing here is thread-safe. During recovery a recovery thread owns it.
+// Threads that share the lock each use a Lane (lane.h) instead.
 #ifndef SKEIN_STORAGE_SHARD_SHARD_H_
 #define SKEIN_STORAGE_SHARD_SHARD_H_
 
@@ -17,6 +18,7 @@
 #include "absl/status/status.h"
 #include "storage/base/types.h"
 #include "storage/keyspace/entry.h"
+#include "storage/keyspace/keyspace_lane.h"
 #include "storage/shard/expiration.h"
 #include "storage/shard/index_store.h"
 #include "storage/shard/library_store.h"
@@ -36,6 +38,8 @@ class Shard {
  public:
   // `log` outlives the shard; null: nothing is logged and LSNs stay 0.
   Shard(const ShardOptions& options, Log* log);
+  // The view of `owner` that a lane gives to commands. See lane.h.
+  Shard(Shard* owner, KeyspaceLane* lane);
   ~Shard();
   Shard(const Shard&) = delete;
   Shard& operator=(const Shard&) = delete;
@@ -78,19 +82,21 @@ class Shard {
   // `admitted`: MayWrite has been asked. If not (a read), keys whose time has passed are not deleted while the snapshot
   // has no room, only reported absent.
   void Begin(UnixMillis now, bool admitted = true) {
+    if (lane_ != nullptr) KeyspaceLane::set_current(lane_);
     context_.clock().now = now;
-    expiration_.BeginCommand(/*may_delete=*/admitted || !snapshots_.overfull());
+    expiration_.BeginCommand(/*may_delete=*/admitted || !owner_.snapshots_.overfull());
   }
   // Closes the record. The end LSN of the record, or 0 if the command changed nothing.
   Lsn End() {
     expiration_.EndCommand();
+    if (lane_ != nullptr) KeyspaceLane::set_current(nullptr);
     return effect_log().EndRecord();
   }
   UnixMillis now() const { return context_.clock().now; }
 
   // Whether a write command may start: the log's word (Log::MayWrite: what has failed is said at once), then the
   // snapshot's (Unavailable "room" while twice its budget is on its way).
-  absl::Status MayWrite() const { return writes_held_ ? absl::UnavailableError("room") : MayEvict(); }
+  absl::Status MayWrite() const { return owner_.writes_held_ ? absl::UnavailableError("room") : owner_.MayEvict(); }
   // While set, MayWrite says Unavailable: defragmentation has to catch up.
   void set_writes_held(bool yes) { writes_held_ = yes; }
   bool writes_held() const { return writes_held_; }
@@ -187,6 +193,8 @@ class Shard {
     uint64_t largest_retained = 0;   // the largest of those values
   };
   Memory memory() const;
+  // The same without `live`. A thread that only shares the shard must hold Keyspace::transient_latch.
+  Memory transient_memory() const;
   // Bytes of the entries of all databases. Costs nothing to ask.
   uint64_t entry_bytes() const;
   // Frees a bounded amount (about 0.1 ms of work) of what the background thread does not free; true if more is left.
@@ -194,11 +202,15 @@ class Shard {
   bool Housekeep();
 
  private:
+  Shard(const ShardOptions& options, Log* log, Shard* owner, KeyspaceLane* lane);
+
   void Load(const RdbItem& item, const Key& key);
   absl::Status SlowMayWrite() const;
   // Takes a database out: the snapshot keeps it if it must, else it is freed.
   void DetachDatabase(uint32_t db);
 
+  const Shard& owner_;  // itself, unless it is a view
+  KeyspaceLane* const lane_;
   WriteContext context_;
   Expiration expiration_;
   const std::unique_ptr<Eviction> eviction_;

@@ -28,7 +28,7 @@ namespace {
 constexpr size_t kLargeValueBytes = size_t{256} << 10;
 constexpr size_t kExportPartBytes = size_t{64} << 10;
 
-void AsOneEffect(const RdbItem& item, EffectSink sink) {
+void AsOneEffect(const RdbItem& item, EmitEffect sink) {
   const Decimal time(item.expire_at == kNoExpiry ? 0 : item.expire_at);
   if (item.type != ValueType::kString) {
     const std::string payload = EncodeDumpPayload(item, {.effort = kCompressQuickly});
@@ -54,7 +54,7 @@ bool IsLarge(const RdbItem& item) {
 }
 
 // The key with its expiry and its producers, and a stream that never had an entry or a group.
-void AsEmptyStream(RdbItem item, EffectSink sink) {
+void AsEmptyStream(RdbItem item, EmitEffect sink) {
   const Stream stream(*item.entry);
   const EntryPtr empty(EntryOps::CopyAs(item.entry, {}));
   stream.groups().ForEach(
@@ -68,7 +68,7 @@ void AsEmptyStream(RdbItem item, EffectSink sink) {
 // Turns a value into many small effects.
 class ValueSplitter {
  public:
-  ValueSplitter(const RdbItem& item, EffectSink sink) : item_(item), sink_(sink) {}
+  ValueSplitter(const RdbItem& item, EmitEffect sink) : item_(item), sink_(sink) {}
 
   // The key must not exist, except that a stream without entries must already have been created.
   void WriteContents() {
@@ -211,7 +211,7 @@ class ValueSplitter {
   }
 
   const RdbItem& item_;
-  const EffectSink sink_;
+  const EmitEffect sink_;
   std::string batch_text_ = std::string(kBatchBytes, '\0');
   size_t batch_bytes_ = 0;
   std::vector<std::string_view> batch_;  // views of batch_text_
@@ -219,7 +219,7 @@ class ValueSplitter {
 
 }  // namespace
 
-void ForEachPlainEffect(const RdbItem& item, EffectSink sink) {
+void ForEachPlainEffect(const RdbItem& item, EmitEffect sink) {
   if (item.type == ValueType::kString) return AsOneEffect(item, sink);
   const bool is_stream = item.type == ValueType::kStream;
   if (is_stream && Stream(*item.entry).size() == 0) {

@@ -15,11 +15,11 @@ namespace skein::storage {
 
 // Receives an effect whose arguments are `words`, which begin with the key, and then `rest`. Both are valid only during
 // the call.
-using EffectSink = absl::FunctionRef<void(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest)>;
+using EmitEffect = absl::FunctionRef<void(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest)>;
 
 // Produces the effects that create a key that does not exist, without any DUMP payload. A string is one SET, and a
 // collection is added in batches.
-void ForEachPlainEffect(const RdbItem& item, EffectSink sink);
+void ForEachPlainEffect(const RdbItem& item, EmitEffect sink);
 
 // Returns an error if the system would refuse the memory for so many copies of a large effect.
 absl::Status CheckEffectMemory(LoggedEffect::Words words, LoggedEffect::Words rest, size_t copies);

@@ -39,10 +39,23 @@ void UseHints::Add(const UseHint& hint) {
                           static_cast<uint16_t>(hint.db), static_cast<uint16_t>(hint.key.size())};
   batches_.back().append(reinterpret_cast<const char*>(&header), sizeof header).append(hint.key);
   bytes_ += sizeof header + hint.key.size();
+  any_replaces_ |= hint.replaces;
+}
+
+void UseHints::Merge(UseHints* lane) {
+  if (lane->bytes_ == 0) return;
+  const bool replaces = lane->any_replaces_;
+  for (std::string& batch : lane->Take()) {
+    if (!HasRoom(replaces)) return;
+    bytes_ += batch.size();
+    const bool fits = !batches_.empty() && batches_.back().size() + batch.size() <= kBatchBytes;
+    fits ? batches_.back().append(batch) : batches_.emplace_back(std::move(batch));
+  }
 }
 
 std::vector<std::string> UseHints::Take() {
   bytes_ = 0;
+  any_replaces_ = false;
   return std::exchange(batches_, {});
 }
 

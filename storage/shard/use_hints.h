@@ -35,12 +35,15 @@ class UseHints {
   bool HasRoom(bool replaces) const { return bytes_ < (replaces ? kMaxReplacingBytes : kMaxBytes); }
   void Add(const UseHint& hint);
   size_t bytes() const { return bytes_; }
+  // Takes over the hints of a lane, as far as the limits allow.
+  void Merge(UseHints* lane);
   // Batches can be concatenated.
   std::vector<std::string> Take();
 
  private:
   std::vector<std::string> batches_;
   size_t bytes_ = 0;
+  bool any_replaces_ = false;
 };
 
 }  // namespace skein::storage

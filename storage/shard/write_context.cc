@@ -4,13 +4,16 @@
 
 namespace skein::storage {
 
-WriteContext::WriteContext(const ShardOptions& options, Log* log)
+WriteContext::WriteContext(const ShardOptions& options, Log* log, Keyspace* shared)
     : options_(options),
-      keyspace_(std::make_unique<Keyspace>(options.databases, options.index, options.count, options.background_free)),
-      migration_(keyspace_.get()),
-      notifier_(keyspace_.get(), &migration_.pinned_slots()),
+      owned_keyspace_(shared != nullptr ? nullptr
+                                        : std::make_unique<Keyspace>(options.databases, options.index, options.count,
+                                                                     options.background_free)),
+      keyspace_(shared != nullptr ? shared : owned_keyspace_.get()),
+      migration_(keyspace_),
+      notifier_(keyspace_, &migration_.pinned_slots()),
       effect_log_(log, &clock_),
-      access_(keyspace_.get(), &clock_, &migration_) {}
+      access_(keyspace_, &clock_, &migration_) {}
 
 WriteContext::~WriteContext() = default;
 

@@ -50,8 +50,8 @@ struct ShardOptions {
 
 class WriteContext {
  public:
-  // `log` outlives this, and may be null.
-  WriteContext(const ShardOptions& options, Log* log);
+  // `log` outlives this, and may be null. A lane passes the `shared` keyspace of its shard.
+  WriteContext(const ShardOptions& options, Log* log, Keyspace* shared = nullptr);
   ~WriteContext();
   WriteContext(const WriteContext&) = delete;
   WriteContext& operator=(const WriteContext&) = delete;
@@ -105,7 +105,8 @@ class WriteContext {
   }
 
   ShardOptions options_;
-  const std::unique_ptr<Keyspace> keyspace_;
+  const std::unique_ptr<Keyspace> owned_keyspace_;
+  Keyspace* const keyspace_;
   SlotMigration migration_;
   Notifier notifier_;
   ShardClock clock_;

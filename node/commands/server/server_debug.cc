@@ -22,6 +22,7 @@
 #include "node/config/config.h"
 #include "node/util/allocator.h"
 #include "node/util/glob.h"
+#include "storage/base/lock_probe.h"
 #include "storage/keyspace/entry_ops.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/rdb/encoder.h"
@@ -46,6 +47,10 @@ void DebugHelp(Call& call) {
       "    Make the <n>th growth of a buffer above 1 MiB fail, or none with 0. Return what was left of the last <n>.",
       "LOADAOF",
       "    Sync the append-only files and load the data from them.",
+      "LOCK-PAUSES <n>",
+      "    Make threads pause at one in <n> steps of locking, or never with 0.",
+      "LOCK-TRACE <START|STOP>",
+      "    Start to record the steps of locking, or stop and return those of each thread.",
       "OBJECT <key>",
       "    Describe how a key is stored.",
       "PROTOCOL <type>",
@@ -183,6 +188,24 @@ void DebugFailBufferGrowth(Call& call) {
   call.reply->Integer(static_cast<int64_t>(FailBufferGrowth(static_cast<uint64_t>(nth))));
 }
 
+void DebugLockPauses(Call& call) {
+  int64_t period = 0;
+  if (!ParseInt64(call.argv[2], &period) || period < 0 || period > INT32_MAX) return call.reply->NotAnInteger();
+  storage::SetLockPauses(static_cast<uint32_t>(period));
+  call.reply->Ok();
+}
+
+void DebugLockTrace(Call& call) {
+  if (IsWord(call.argv[2], "start")) {
+    storage::StartLockTrace();
+    return call.reply->Ok();
+  }
+  if (!IsWord(call.argv[2], "stop")) return call.reply->Error("ERR DEBUG LOCK-TRACE takes START or STOP");
+  const std::vector<std::string> threads = storage::StopLockTrace();
+  call.reply->Array(threads.size());
+  for (const std::string& steps : threads) call.reply->Bulk(steps);
+}
+
 void DebugStringmatchLen(Call& call) {
   int64_t length;
   if (!ParseInt64(call.argv[2], &length) || length < 0 || length > 1 << 20) return call.reply->NotAnInteger();
@@ -280,6 +303,8 @@ constexpr Subcommand kDebugSubcommands[] = {
     {"fail-buffer-growth", 3, DebugFailBufferGrowth},
     {"help", 2, DebugHelp},
     {"loadaof", 2, DebugLoadAof},
+    {"lock-pauses", 3, DebugLockPauses},
+    {"lock-trace", 3, DebugLockTrace},
     {"object", 3, DebugObject},
     {"protocol", 3, DebugProtocol},
     {"reload", 0, DebugReload},

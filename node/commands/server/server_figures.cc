@@ -96,6 +96,11 @@ LoopStats Figures::Total() const {
     sum.commit_failures += s.commit_failures;
     sum.writes_refused += s.writes_refused;
     sum.wait_timeouts += s.wait_timeouts;
+    sum.slot_lock_commands += s.slot_lock_commands;
+    sum.exclusive_lock_commands += s.exclusive_lock_commands;
+    sum.slot_spins += s.slot_spins;
+    sum.slot_waits += s.slot_waits;
+    sum.parallel_applied_records += s.parallel_applied_records;
     sum.lock_holds += s.lock_holds;
     sum.lock_hold_nanos += s.lock_hold_nanos;
     sum.lock_time_nanos += s.lock_time_nanos;

@@ -140,6 +140,11 @@ void SkeinStats(const InfoView& v) {
   v.Line("shard_lock_time_usec", t.lock_time_nanos / 1000);
   v.Line("shard_lock_spins", t.lock_spins);
   v.Line("shard_lock_waits", t.lock_waits);
+  v.Line("slot_lock_commands", t.slot_lock_commands);
+  v.Line("exclusive_lock_commands", t.exclusive_lock_commands);
+  v.Line("slot_lock_spins", t.slot_spins);
+  v.Line("slot_lock_waits", t.slot_waits);
+  v.Line("parallel_applied_records", t.parallel_applied_records);
   v.Line("script_restarts", t.script_restarts);
   v.Line("clients_moved", t.clients_moved);
   v.Line("proxy_commands", t.proxy_commands);

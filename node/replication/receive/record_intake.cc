@@ -7,6 +7,7 @@
 #include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/flow_receiver.h"
+#include "node/runtime/parallel_for.h"
 #include "storage/base/address_space.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/limits.h"
@@ -32,6 +33,7 @@ void RecordIntake::Reset() {
   Do(flow::Records::kEndScan);
   std::string().swap(partial_);  // an assignment would keep the capacity
   partial_needs_ = 0;
+  parallel_.reset();
 }
 
 bool RecordIntake::MayAllocate(size_t bytes) {
@@ -71,9 +73,28 @@ void RecordIntake::Do(const flow::TakeRecords& take) {
   if (!context_.host->HasRoomForRecords()) context_.receiver->Handle(flow::Blocked{});
 }
 
+storage::ParallelReplay* RecordIntake::ParallelReplayFor(ShardHost& host) {
+  // Further helpers would only wait for the part that the flow's loop does by itself.
+  constexpr size_t kMostHelpers = 7;
+  ShardLocks& locks = *context_.loop->locks();
+  const uint32_t shards = locks.shards().count(), loops = locks.shards().loop_count();
+  if (&host != context_.host || host.index + shards >= loops || !locks.shared().enabled() || host.ObservesChanges())
+    return nullptr;
+  if (parallel_ == nullptr) {
+    std::vector<uint32_t> helpers;  // The loops that have no flow of their own are divided among the flows.
+    for (uint32_t i = host.index + shards; i < loops && helpers.size() < kMostHelpers; i += shards)
+      helpers.push_back(i);
+    parallel_ = std::make_unique<storage::ParallelReplay>(host.shard(), helpers.size() + 1,
+                                                          ParallelFor(&EventLoop::Current()->loops(), helpers));
+  }
+  return parallel_.get();
+}
+
 absl::Status RecordIntake::ApplyTo(ShardHost& host, std::string_view records) {
   const auto count = context_.loop->replicated_writes().ForRecords(host.index);
-  absl::Status status = storage::FollowRecords(host.shard(), records, /*disposable=*/true, count);
+  storage::ParallelReplay* const parallel = ParallelReplayFor(host);
+  absl::Status status = storage::FollowRecords(host.shard(), records, /*disposable=*/true, count, parallel);
+  if (parallel != nullptr) EventLoop::Current()->stats().parallel_applied_records += parallel->TakeCount();
   if (status.ok()) host.state().whole = host.log()->end();
   return status;
 }

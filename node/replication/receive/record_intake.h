@@ -14,6 +14,7 @@
 #include "node/replication/receive/flow_context.h"
 #include "node/replication/receive/unit_scan.h"
 #include "storage/follow/unit_assembler.h"
+#include "storage/shard/parallel_replay.h"
 
 namespace skein::node {
 
@@ -41,6 +42,8 @@ class RecordIntake {
   // Needs the lock of `host`, which may belong to another flow.
   absl::Status ApplyTo(ShardHost& host, std::string_view records);
   void ApplyHeld();
+  // Null if this loop has to apply the records of `host` by itself.
+  storage::ParallelReplay* ParallelReplayFor(ShardHost& host);
 
   const FlowContext& context_;
   const FlowConnection& connection_;
@@ -48,6 +51,7 @@ class RecordIntake {
   uint64_t partial_needs_ = 0;  // the size that `partial_` must reach before it is parsed again
   std::string held_records_;    // a copy of the held records, for `scan_`
   std::unique_ptr<UnitScan> scan_;
+  std::unique_ptr<storage::ParallelReplay> parallel_;
 };
 
 }  // namespace skein::node

@@ -69,8 +69,9 @@ void RoleDriver::UpdateGuard() {
   // It already applies to the next command of a client of this loop.
   if (const EventLoop* const here = EventLoop::Current()) node_->flows_of(here->index()).home().ApplyPolicy(guard);
   if (guard.few_replicas) lacks_replicas_.store(true);
-  node_->PostToAll([guard](LoopReplication& loop) { loop.home().ApplyGuard(guard); },
-                   [this, guard] { lacks_replicas_.store(guard.few_replicas || guard_.few_replicas); });
+  node_->PostToAll(
+      [guard, pending = node_->shards().BeginGateChange()](LoopReplication& loop) { loop.home().ApplyGuard(guard); },
+      [this, guard] { lacks_replicas_.store(guard.few_replicas || guard_.few_replicas); });
   if (loaded) node_->commit_signals().ReviewCommitPoint();  // an inherited data set's log counts from now on
 }
 

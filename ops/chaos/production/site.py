@@ -37,7 +37,8 @@ def directives(manual: Manual, options: argparse.Namespace, password: str) -> di
     shorter_waits = {"cluster-node-timeout": options.timeout, "cluster-quorum-timeout": options.timeout * 2 // 5,
                      "cluster-auto-balance-delay": 200}
     # The checks compare digests, and some faults run DEBUG SLEEP.
-    for_testing = {"client-loops": options.loops, "storage-shards": options.loops, "enable-debug-command": "yes"}
+    for_testing = {"client-loops": options.loops, "storage-shards": options.loops, "clients-per-loop": 1,
+                   "enable-debug-command": "yes"}
     kept = {name: addresses.get(name, value) for name, value in manual.directives.items() if name not in PER_NODE}
     return {**kept, **shorter_waits, **for_testing, **dict(options.set or ())}
 

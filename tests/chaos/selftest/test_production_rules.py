@@ -44,7 +44,7 @@ def test_the_campaign_changes_only_addresses_waits_and_loops_of_the_manual() -> 
     assert {name for name in {*page.directives, *used} if page.directives.get(name) != used.get(name)} == {
         *site.PER_NODE, "tls-port", "proxy-port", "https-port", "cluster-seeds", "requirepass", "cluster-node-timeout",
         "cluster-quorum-timeout", "cluster-auto-balance-delay", "client-loops", "storage-shards",
-        "enable-debug-command"}
+        "clients-per-loop", "enable-debug-command"}
     assert page.directives.items() >= {"port": "0", "tls-cluster": "yes", "write-commit": "quorum",
                                        "cluster-shared-state": "yes", "cluster-primaries": "3"}.items()
     assert "proxy-port" in page.directives and "cluster-secret" not in page.directives

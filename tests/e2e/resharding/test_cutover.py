@@ -85,6 +85,19 @@ def test_keys_stay_until_the_outcome_is_known(make_node: Make, outcome: str) -> 
     assert source.call("FLUSHALL") == b"OK"
 
 
+def test_watch_waits_for_the_outcome(make_node: Make) -> None:
+    source, target = make_pair(make_node, "said-so")
+    source.call("SET", MOVING, 1)
+    begin(source, target, 0, 0)
+    await_halt(target)
+    with source.client() as client:
+        client.send("WATCH", MOVING)
+        client.readable(0.1)  # A refusal would arrive meanwhile.
+        target.process.send_signal(signal.SIGCONT)
+        with pytest.raises(resp.Error, match="^MOVED"):
+            client.reply()
+
+
 @pytest.mark.parametrize("commands", [["FLUSHALL"], ["MULTI", "FLUSHDB", "EXEC"]], ids=["alone", "transaction"])
 def test_a_flush_waits_for_the_end_of_the_pause(make_node: Make, commands: list[str]) -> None:
     source, target = make_pair(make_node, "has-all")

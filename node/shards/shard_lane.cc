@@ -1,0 +1,57 @@
+#include "node/shards/shard_lane.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "node/api/memory_account.h"
+#include "node/shards/shard_host.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace skein::node {
+
+ShardLane::ShardLane(ShardHost* host, storage::Shard* shard, storage::HeldSlots* slots, MessageOutbox* outbox)
+    : host_(*host), slots_(*slots), outbox_(*outbox), lane_(shard, slots) {
+  view().notifier().AddObserver(this);
+}
+
+void ShardLane::Append() {
+  logged_and_merged_bytes_ += lane_.staged().bytes();
+  end_ = host_.AppendStaged(&lane_.staged(), slots_.all());
+}
+
+uint64_t ShardLane::unpublished_bytes() {
+  return std::max<uint64_t>(std::abs(growth() - published_growth_), turnover() - published_turnover_);
+}
+
+void ShardLane::PublishGrowth() {
+  if (const int64_t now = growth(); now != published_growth_)
+    host_.memory().used.fetch_add(now - std::exchange(published_growth_, now));
+}
+
+void ShardLane::PublishMemory() {
+  PublishGrowth();
+  published_turnover_ = turnover();
+  const storage::LatchLock lock(&view().keyspace().transient_latch());
+  host_.memory().used.fetch_add(host_.PublishTransient(MemoryAccount::WithoutData(host_.shared_shard())));
+}
+
+void ShardLane::Merge() {
+  PublishGrowth();
+  published_growth_ = 0;
+  logged_and_merged_bytes_ = turnover();
+  lane_.Merge();
+  host_.state().last_command_ms = std::max(host_.state().last_command_ms, last_command_ms_);
+}
+
+// Keys that blocked or tracking clients care about are changed only under the exclusive lock.
+void ShardLane::OnChange(const storage::Change& change) {
+  host_.watched().OnChange(change);
+  if (host_.shared_state().keyspace_events != 0 && !change.key.empty()) OnKeyEvent(change.db, change.key, change.event);
+}
+
+void ShardLane::OnKeyEvent(uint32_t db, std::string_view key, std::string_view event) {
+  host_.PublishKeyEvent(&outbox_, db, key, event);
+}
+
+}  // namespace skein::node
