@@ -10,9 +10,13 @@
   ops/bench threads    two loops against the peers and against one loop; with --against, one loop against that build;
                        --only lone,clients,pipeline,publish,scaling,scripts,baseline
   ops/bench scaling    deep pipelines: two loops against one, two processes and the peers, and the time under locks;
-                       --only get,set,zipf,standalone-get,standalone-set,aof-get,aof-set,mix,evict,replica
-  ops/bench cores      throughput by number of loops, beside the peers with as many io-threads, and an estimate for
-                       8 and 16 cores; --only takes the loads of scaling (get,set)
+                       --only get,set,zipf,transaction,set-ex,limiter,standalone-get,standalone-set,aof-get,aof-set,
+                       mix,evict,replica
+  ops/bench cores      measures a large machine: throughput by number of loops, beside the peers with as many
+                       io-threads; --only takes the loads of scaling (get,set)
+  ops/bench model      Skein alone: the rate on up to 64 cores, modelled from a lock trace of two loops; --only takes
+                       the loads of scaling
+  ops/bench apply      Skein alone: a replica's apply rate against its primary's write rate; --only standalone,cluster
   ops/bench latency    p50, p99 and p99.9 without pipelining at fixed request rates, with one loop and with default
                        settings; --only get,set
   ops/bench json       JSON documents and Bloom filters, as a multiple of the cost of strings in Redis
@@ -76,12 +80,13 @@ from typing import Sequence
 import launcher
 import resp
 import terminal
-from benchmarks import (bench_acl, bench_archive, bench_bus, bench_changes, bench_clients, bench_commands, bench_cores,
-                        bench_datasets, bench_defrag, bench_expiry, bench_failover, bench_hit_rate, bench_idle,
-                        bench_import, bench_json, bench_latency, bench_loads, bench_log, bench_memory, bench_migration,
-                        bench_peers, bench_proxy, bench_pubsub, bench_quorum, bench_replication, bench_scaling,
-                        bench_scripts, bench_search, bench_snapshot, bench_stalls, bench_standby, bench_steady,
-                        bench_storm, bench_subscribe, bench_threads, bench_unsharded, servers, termination)
+from benchmarks import (bench_acl, bench_apply, bench_archive, bench_bus, bench_changes, bench_clients, bench_commands,
+                        bench_cores, bench_datasets, bench_defrag, bench_expiry, bench_failover, bench_hit_rate,
+                        bench_idle, bench_import, bench_json, bench_latency, bench_loads, bench_log, bench_memory,
+                        bench_migration, bench_model, bench_peers, bench_proxy, bench_pubsub, bench_quorum,
+                        bench_replication, bench_scaling, bench_scripts, bench_search, bench_snapshot, bench_stalls,
+                        bench_standby, bench_steady, bench_storm, bench_subscribe, bench_threads, bench_unsharded,
+                        servers, termination)
 from benchmarks.bench_peers import Row
 
 PIPELINES = (1, 16, 64)
@@ -164,7 +169,7 @@ def main() -> int:
                                  "threads", "acl", "quorum", "unsharded", "import", "archive", "changes", "standby",
                                  "loads", "defrag", "datasets", "search",
                                  "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
-                                 "pubsub", "subscribe", "proxy", "bus", "all"))
+                                 "pubsub", "subscribe", "proxy", "bus", "model", "apply", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads and cores: also write a chart, as SVG")
@@ -181,6 +186,8 @@ def main() -> int:
                              "loads, commands, scripts, memory, datasets, stalls, latency, idle, scaling (one loop). "
                              "With threads: the build for the baseline rows. With search: for the writes")
     parser.add_argument("--no-peers", action="store_true", help="with scaling, cores and search: measure only Skein")
+    parser.add_argument("--slot-locks", choices=("yes", "no"),
+                        help="with scaling, cores, model and apply: the value of that directive")
     parser.add_argument("--vectors", type=int, metavar="N", help="with search: vectors in each graph (50,000)")
     parser.add_argument("--documents", type=numbers, metavar="N,...",
                         help="with search: sizes of the text index (100000,1000000); latency uses the smallest")
@@ -241,6 +248,8 @@ def main() -> int:
         parser.error("--against must name a program, and applies to %s" % ", ".join(comparable))
     if options.no_peers and options.what not in ("scaling", "cores", "search"):
         parser.error("--no-peers applies to scaling, cores and search")
+    if options.slot_locks and options.what not in ("scaling", "cores", "model", "apply"):
+        parser.error("--slot-locks applies to scaling, cores, model and apply")
     if not all(1 <= loops <= bench_cores.MAX_LOOPS for loops in options.loops or ()):
         parser.error("--loops takes 1 to %d" % bench_cores.MAX_LOOPS)
     if not all(count >= 6 and count % 2 == 0 for count in options.nodes or ()):
@@ -255,7 +264,7 @@ def main() -> int:
              "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names, "failover": bench_failover.names,
              "scaling": bench_scaling.names, "cores": bench_scaling.names, "latency": bench_latency.names,
              "datasets": bench_datasets.names, "steady": bench_steady.names, "quorum": bench_quorum.names,
-             "search": bench_search.names,
+             "search": bench_search.names, "model": bench_scaling.names, "apply": bench_apply.names,
              "clients": bench_clients.names, "bus": bench_bus.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
@@ -285,6 +294,7 @@ def main() -> int:
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
              "hitrate": bench_hit_rate.hit_rate, "failover": bench_failover.failover, "clients": bench_clients.clients,
              "scaling": bench_scaling.scaling, "cores": bench_cores.cores, "latency": bench_latency.latency,
+             "model": bench_model.model, "apply": bench_apply.apply,
              "steady": bench_steady.steady, "idle": bench_idle.idle, "pubsub": bench_pubsub.pubsub,
              "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}
     parts = every.values() if options.what == "all" else [every["loads"]] * with_loads + [every[options.what]]

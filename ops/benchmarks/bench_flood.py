@@ -73,8 +73,14 @@ def send_once(server: servers.Server, traffic: Traffic) -> None:
         _check_no_reply_is_left(connection)
 
 
-def _exchange(poll: select.epoll, connections: dict[int, socket.socket], traffic: Traffic, seconds: float) -> float:
-    """Keeps one pipeline in flight on each connection, then awaits the last replies. Returns requests per second."""
+class _Generated(NamedTuple):
+    rate: float  # requests per second, after the warm-up
+    requests: int  # including the warm-up
+    cpu_seconds: float
+
+
+def _exchange(poll: select.epoll, connections: dict[int, socket.socket], traffic: Traffic, seconds: float) -> int:
+    """Keeps one pipeline in flight on each connection, then awaits the last replies. Returns the number of requests."""
     began = time.monotonic()
     for connection in connections.values():
         connection.sendall(random.choice(traffic.pipelines))
@@ -89,11 +95,10 @@ def _exchange(poll: select.epoll, connections: dict[int, socket.socket], traffic
             if time.monotonic() - began < seconds:
                 connections[descriptor].sendall(random.choice(traffic.pipelines))
                 sent += 1
-    return answered * DEPTH / (time.monotonic() - began)
+    return answered * DEPTH
 
 
-def _generate(ports: Sequence[int], traffic: Traffic, seconds: float) -> tuple[float, float]:
-    """Returns the requests per second, and the CPU seconds of this process."""
+def _generate(ports: Sequence[int], traffic: Traffic, seconds: float) -> _Generated:
     cpu_before = time.process_time()
     with contextlib.ExitStack() as stack:
         poll = stack.enter_context(select.epoll())
@@ -103,21 +108,23 @@ def _generate(ports: Sequence[int], traffic: Traffic, seconds: float) -> tuple[f
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, traffic.reply_bytes)
             poll.register(connection, select.EPOLLIN)
             connections[connection.fileno()] = connection
-        _exchange(poll, connections, traffic, seconds * WARM_UP)
-        rate = _exchange(poll, connections, traffic, seconds * (1 - WARM_UP))
+        warm_up = _exchange(poll, connections, traffic, seconds * WARM_UP)
+        began = time.monotonic()
+        requests = _exchange(poll, connections, traffic, seconds * (1 - WARM_UP))
+        rate = requests / (time.monotonic() - began)
         for connection in connections.values():
             _check_no_reply_is_left(connection)
-    return rate, time.process_time() - cpu_before
+    return _Generated(rate, warm_up + requests, time.process_time() - cpu_before)
 
 
 _inherited: list[Traffic] = []  # Filled only in a generator process, which thus needs no copy of the pipelines.
 
 
-def _generate_inherited(ports: Sequence[int], seconds: float) -> tuple[float, float]:
+def _generate_inherited(ports: Sequence[int], seconds: float) -> _Generated:
     return _generate(ports, _inherited[0], seconds)
 
 
-def _generate_in(processes: int, ports: Sequence[int], traffic: Traffic, seconds: float) -> list[tuple[float, float]]:
+def _generate_in(processes: int, ports: Sequence[int], traffic: Traffic, seconds: float) -> list[_Generated]:
     if processes == 1:
         return [_generate(ports, traffic, seconds)]
     with concurrent.futures.ProcessPoolExecutor(processes, multiprocessing.get_context("fork"),
@@ -132,15 +139,26 @@ def _lock_seconds_per_loop(some: Sequence[servers.Server]) -> float | None:
     return sum(map(int, counters)) / 1e6 / sum(len(server.info("loops")) for server in some)
 
 
+def _counters(some: Sequence[servers.Server]) -> list[float]:
+    """The loops' CPU seconds, and the commands under slot locks and under exclusive locks; 0 where not reported."""
+    stats = [server.info("stats") for server in some]
+    return [sum(server.cpu_by_thread().get("loop", 0) for server in some),
+            *(sum(int(one.get(name, 0)) for one in stats)
+              for name in ("slot_lock_commands", "exclusive_lock_commands"))]
+
+
 def run(some: Sequence[servers.Server], traffic: Traffic, seconds: float, processes: int = 1) -> Figures:
     """Loads the servers together for about `seconds`. Raises if one of them has ever sent an error reply.
 
-    `lock_share` is the share of the loops' elapsed time under shard locks. It is absent if a server does not report it.
+    `lock_share` is the share of the loops' elapsed time under shard locks. `exclusive_share` is the share of commands
+    under an exclusive lock, and `ops_per_loop_second` the requests per CPU second of the loops. Each is absent if the
+    servers do not report it.
     """
+    counters = _counters(some)
     locked_before, cpu_before = _lock_seconds_per_loop(some), sum(server.cpu() for server in some)
     began = time.monotonic()
     try:
-        rates, cpu = zip(*_generate_in(processes, [server.port for server in some], traffic, seconds))
+        rates, requests, cpu = zip(*_generate_in(processes, [server.port for server in some], traffic, seconds))
         took = time.monotonic() - began
     finally:  # Errors also explain replies of the wrong length.
         for server in some:
@@ -150,8 +168,13 @@ def run(some: Sequence[servers.Server], traffic: Traffic, seconds: float, proces
                 commands = [name for name, counts in server.info("commandstats").items()
                             if "rejected_calls=0,failed_calls=0" not in counts]
                 raise RuntimeError("%s answers with errors: %s, counted in %s" % (server.name, errors, commands))
-    figures = {"ops_per_second": sum(rates), "generator_cores": sum(cpu) / took,
+    figures = {"ops_per_second": sum(rates), "requests": sum(requests), "generator_cores": sum(cpu) / took,
                "server_cores": (sum(server.cpu() for server in some) - cpu_before) / took}
     if locked_before is not None and (locked := _lock_seconds_per_loop(some)) is not None:
         figures["lock_share"] = (locked - locked_before) / took
+    loop_seconds, slot, exclusive = (after - before for before, after in zip(counters, _counters(some)))
+    if loop_seconds:
+        figures["ops_per_loop_second"] = sum(requests) / loop_seconds
+    if slot + exclusive:
+        figures["exclusive_share"] = exclusive / (slot + exclusive)
     return figures

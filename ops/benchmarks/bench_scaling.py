@@ -43,6 +43,9 @@ LOADS = (
     Load("get", CLUSTER, bench_traffic.gets),
     Load("set", CLUSTER, bench_traffic.sets),
     Load("zipf", CLUSTER, bench_traffic.zipf),
+    Load("transaction", CLUSTER, bench_traffic.transactions),
+    Load("set-ex", Setup({}, bench_traffic.fill_expiring), bench_traffic.expiring_sets),
+    Load("limiter", Setup({}, bench_traffic.fill_limiter), bench_traffic.limiter),
     Load("standalone-get", STANDALONE, bench_traffic.gets),
     Load("standalone-set", STANDALONE, bench_traffic.sets),
     Load("aof-get", AOF, bench_traffic.gets),
@@ -59,6 +62,11 @@ def names() -> set[str]:
 
 def chosen(only: Sequence[str]) -> list[Load]:
     return [load for load in LOADS if load.name.upper() in only]
+
+
+def lock_directives(options: argparse.Namespace) -> Directives:
+    """Empty without --slot-locks, because older builds refuse the directive."""
+    return {"slot-locks": options.slot_locks} if options.slot_locks else {}
 
 
 @contextlib.contextmanager
@@ -106,10 +114,23 @@ def lock_share_text(figures: Figures) -> str:
     return "%.0f %%" % (100 * figures["lock_share"]) if "lock_share" in figures else ""
 
 
+def exclusive_share_text(figures: Figures) -> str:
+    return "%.1f %%" % (100 * figures["exclusive_share"]) if "exclusive_share" in figures else ""
+
+
+def show_row(title: str, label: str, cells: Mapping[str, str], first: bool) -> None:
+    """Each column is as wide as its heading, which is the cell's key."""
+    if first:
+        terminal.say()
+        terminal.say(terminal.paint("  %-20s%s" % (title, "  ".join(cells)), "bold"))
+    terminal.say("  %-20s%s" % (label, "  ".join(text.rjust(len(head)) for head, text in cells.items())))
+
+
 def _layouts(folder: str, setup: Setup, options: argparse.Namespace) -> Layouts:
     def node(name: str, loops: int, binary: str | None = None) -> servers.Server:
+        locks = {} if binary else lock_directives(options)
         return servers.Server(name, os.path.join(folder, name.replace(" ", "-")), BOTH_CORES,
-                              {**setup.directives, "client-loops": loops}, binary=binary)
+                              {**setup.directives, **locks, "client-loops": loops}, binary=binary)
 
     one = node(ONE, 1)
     layouts = {ONE: [one], TWO: [node(TWO, 2)], PROCESSES: [one, node("second process", 1)]}
@@ -137,11 +158,8 @@ def _show(row: Row, first: bool) -> None:
     cells |= {label.rjust(19): "%(ratio).2f (%(low).2f to %(high).2f)" % row[ratio]
               for ratio, label in RATIOS.items() if ratio in row}
     cells |= {"locked, 1": lock_share_text(of[ONE]), "locked, 2": lock_share_text(of[TWO]),
-              "generator": "%.2f" % of[PROCESSES]["generator_cores"]}
-    if first:
-        terminal.say()
-        terminal.say(terminal.paint("  %-20s%s" % ("million requests/s", "  ".join(cells)), "bold"))
-    terminal.say("  %-20s%s" % (row["load"], "  ".join(text.rjust(len(head)) for head, text in cells.items())))
+              "exclusive": exclusive_share_text(of[TWO]), "generator": "%.2f" % of[PROCESSES]["generator_cores"]}
+    show_row("million requests/s", row["load"], cells, first)
 
 
 def scaling(options: argparse.Namespace) -> Row:
@@ -162,5 +180,6 @@ def scaling(options: argparse.Namespace) -> Row:
             "medians of %d rounds; %d connections with pipelines of %d; the servers may use two cores" % (
                 options.pairs, bench_flood.CONNECTIONS, bench_flood.DEPTH),
             "locked: the share of the loops' time under shard locks, with one loop and with two",
+            "exclusive: the share of commands that two loops run under an exclusive lock, if the build reports it",
             "generator: the cores that the load generator uses with two processes")
     return {"scaling": rows}

@@ -15,6 +15,14 @@ OK, DIGIT, BULK = len("+OK\r\n"), len(":0\r\n"), len("$16\r\n%s\r\n" % VALUE)
 Command = tuple[str, int]  # with the length of its reply
 GET, SET = ("GET key:N", BULK), ("SET key:N " + VALUE, OK)
 SCRIPT = "return redis.call('SET', KEYS[1], ARGV[1])"
+# Unlike the count, the verdict has a fixed length.
+LIMITER = """
+local count = redis.call('INCR', KEYS[1])
+if count == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
+return count <= tonumber(ARGV[2]) and 1 or 0
+"""
+QUEUED = len("+QUEUED\r\n")
+TRANSACTION = (("MULTI", OK), (GET[0], QUEUED), (SET[0], QUEUED), ("EXEC", len("*2\r\n") + BULK + OK))
 ZIPF_EXPONENT = 0.99
 
 
@@ -57,6 +65,20 @@ def sets(keys: int) -> Traffic:
     return uniform(SET, keys)
 
 
+def expiring_sets(keys: int) -> Traffic:
+    return uniform((SET[0] + " EX 3600", OK), keys)
+
+
+def transactions(keys: int) -> Traffic:
+    """Each reads and writes one of a quarter of the keys, and counts as four requests."""
+    return _encode(TRANSACTION, [number for number in _shuffled(keys)[:keys // 4] for _ in range(2)])
+
+
+def limiter(keys: int) -> Traffic:
+    """On a tenth as many keys."""
+    return uniform(("EVALSHA %s 1 rate:N 60000 100" % hashlib.sha1(LIMITER.encode()).hexdigest(), DIGIT), keys // 10)
+
+
 def zipf(keys: int) -> Traffic:
     weights = [rank ** -ZIPF_EXPONENT for rank in range(1, keys + 1)]
     return _encode([GET, SET], random.Random(1).choices(range(keys), weights, k=keys))
@@ -69,6 +91,15 @@ def mix(keys: int) -> Traffic:
 
 def fill_strings(server: servers.Server, keys: int) -> None:
     bench_flood.send_once(server, sets(keys))
+
+
+def fill_expiring(server: servers.Server, keys: int) -> None:
+    bench_flood.send_once(server, expiring_sets(keys))
+
+
+def fill_limiter(server: servers.Server, keys: int) -> None:
+    server.call("SCRIPT", "LOAD", LIMITER)
+    bench_flood.send_once(server, limiter(keys))
 
 
 def fill_mix(server: servers.Server, keys: int) -> None:

@@ -242,6 +242,8 @@ def test_bench_measures_scaling(ops: Ops) -> None:
     assert row["to_peer"]["ratio"] == rates["two loops"] / best
     code, said = ops(*quick, "--only", "zipf,replica", "--against", harness.BINARY)
     assert code == 0 and all(text in said for text in ("zipf", "replica", "one loop ÷ other")), said
+    code, said = ops(*quick, "--json", "--no-peers", "--only", "transaction,set-ex,limiter")
+    assert code == 0 and len(json.loads(said)["scaling"]) == 3, said
     assert ops(*quick, "--only", "lone")[0] == 2
 
 
@@ -255,7 +257,31 @@ def test_bench_sweeps_cores(ops: Ops, tmp_path: pathlib.Path) -> None:
     assert [(point["loops"], point["generators"]) for point in row["points"]] == [(1, 1), (5, 2)]
     assert "standalone-get" in (tmp_path / "cores.svg").read_text(encoding="utf-8")
     assert ops("bench", "cores", "--no-install", "--loops", 0)[0] == 2
-    assert [estimate["serial_share"] > 0 for estimate in row["estimates"]] == [True, True]
+
+
+@skein_only
+@pytest.mark.extras
+def test_bench_models_many_cores(ops: Ops) -> None:
+    rows = {}
+    for slot_locks in ("yes", "no"):
+        code, said = ops("bench", "model", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 100000,
+                         "--only", "standalone-get", "--slot-locks", slot_locks)
+        assert code == 0, said
+        rows[slot_locks], = json.loads(said)["model"]
+    shares = {name: row["medians"]["two loops"]["exclusive_share"] for name, row in rows.items()}
+    assert shares["yes"] < 0.5 < shares["no"] and rows["no"]["limit"] == "shard lock"
+
+
+@skein_only
+@pytest.mark.extras
+def test_bench_measures_the_apply_rate(ops: Ops) -> None:
+    code, said = ops("bench", "apply", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000)
+    assert code == 0, said
+    rows = json.loads(said)["apply"]
+    assert [row["load"] for row in rows] == ["standalone", "cluster"]
+    for row in rows:
+        rates = {role: figures["ops_per_second"] for role, figures in row["medians"].items()}
+        assert row["to_primary"]["ratio"] == rates["replica"] / rates["primary"]
 
 
 @skein_only

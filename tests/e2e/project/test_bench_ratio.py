@@ -14,10 +14,3 @@ def test_the_ratio_is_the_median_of_the_pairs_with_the_better_peer() -> None:
 
 def test_the_sweep_ends_at_the_number_of_cores() -> None:
     assert [bench_cores.sweep(cores) for cores in (2, 12)] == [[1, 2], [1, 2, 4, 8, 12]]
-
-
-def test_waiting_for_locks_does_not_improve_the_estimate() -> None:
-    points = [{"loops": loops, "medians": {"skein": {"ops_per_second": rate, "lock_share": share}}}
-              for loops, rate, share in ((1, 100, 0.5), (2, 125, 0.3125))]
-    assert [one["speedup"] for one in bench_cores.estimates(points)] == 2 * [{8: 16 / 9, 16: 32 / 17}]
-    assert not bench_cores.estimates([{"loops": 1, "medians": {"skein": {"ops_per_second": 100}}}])
