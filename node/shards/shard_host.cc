@@ -190,14 +190,14 @@ void ShardHost::PublishKeyEvent(MessageOutbox* outbox, uint32_t db, std::string_
 
 // It stores only what has changed, because all loops read these cache lines.
 void ShardHost::PrepareForSharers() {
-  // A listener needs all effects in the order of the log.
-  const bool may_share = !loading() && !shard_->effect_log().has_listeners();
+  if (record_log_ != log()) record_log_ = storage::RecordLog::Of(log());
+  // Only a RecordLog takes staged records, and a listener needs all effects in the order of the log.
+  const bool may_share = !loading() && record_log_ == log() && !shard_->effect_log().has_listeners();
   if (may_share != sharable()) sharable_.store(may_share, std::memory_order_relaxed);
   if (!may_share) return;
   keyspace_.used_databases();  // brings the list up to date, so that sharers only read it
   if (const bool observed = !state().blocked.empty() || ObservesDeletions(); observed != any_observed_)
     any_observed_ = observed;
-  if (record_log_ != log()) record_log_ = storage::RecordLog::Of(log());
 }
 
 bool ShardHost::ObservesDeletions() const {
