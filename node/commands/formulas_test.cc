@@ -57,7 +57,7 @@ class Formulas : public testing::Test {
 
   std::mt19937 random_{1};
   Harness h_;
-  storage::Shard replica_{storage::ShardOptions{}, nullptr};
+  storage::Shard replica_{{}, nullptr};
 };
 
 constexpr size_t kMaxFormulaBytes = 200;

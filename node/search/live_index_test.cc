@@ -84,7 +84,7 @@ class LiveIndexTest : public testing::Test {
   std::atomic<int> rooms_ = 0;
   SearchWorkers workers_{2};
   const LiveIndex::Environment environment_{&workers_, &totals_, [this] { ++rooms_; }};
-  storage::Shard shard_{storage::ShardOptions{}, nullptr};
+  storage::Shard shard_{{}, nullptr};
   IndexUpdater updater_{&shard_};
   LiveIndexPtr index_;
 };

@@ -41,7 +41,7 @@ class Tap : public testing::Test {
   }
 
   const std::shared_ptr<SyncQueue> queue_ = std::make_shared<SyncQueue>(OutputLimit());
-  storage::Shard shard_{storage::ShardOptions{}, nullptr};
+  storage::Shard shard_{{}, nullptr};
 };
 
 TEST_F(Tap, AnInsertNamesAPivotThatComesFirstOrSendsTheList) {

@@ -54,7 +54,7 @@ TEST_F(ApplyTest, LibrariesAreReplayedAsTheyWereChanged) {
   shard.FlushAll(/*lazy=*/false);
   shard.End();
   EXPECT_EQ(log.records.at(0).level, 2);
-  Shard replica(ShardOptions{}, nullptr);
+  Shard replica({}, nullptr);
   ASSERT_TRUE(replica.ApplyRecord(0, kNow, log.records[0].body).ok());
   ASSERT_EQ(replica.libraries().size(), 1u);
   EXPECT_EQ(*replica.libraries().at("b"), sources[3]);

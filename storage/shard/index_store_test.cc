@@ -16,7 +16,7 @@ class IndexStoreTest : public testing::Test, public MutationObserver {
 
   std::vector<size_t> announced_;
   FakeLog log_;
-  Shard shard_{{}, &log_}, copy_{ShardOptions{}, nullptr};
+  Shard shard_{{}, &log_}, copy_{{}, nullptr};
   IndexStore& store_ = shard_.index_store();
 };
 

@@ -21,7 +21,7 @@ TEST(KeyUse, AUseByAFasterClockIsRecent) {
 }
 
 TEST(UseHints, OnlyAReplacingHintMakesAKeyOlder) {
-  Shard shard(ShardOptions{}, nullptr);
+  Shard shard({}, nullptr);
   shard.access().set_rule({.evicts_by_use = true});
   shard.set_loading_time(kUseTime);
   shard.LoadItem({.key = "k", .use = KeyUse::Idle(50), .string = "v"});
@@ -49,7 +49,7 @@ TEST(UseHints, AreBoundedAndSurviveDamage) {
   std::string_view rest = batches.at(1);
   for (UseHint read; ReadUseHint(&rest, &read);) ASSERT_EQ(read, hint);
   EXPECT_TRUE(rest.empty());
-  Shard shard(ShardOptions{}, nullptr);
+  Shard shard({}, nullptr);
   shard.access().set_rule({.counts = true, .evicts_by_use = true});
   shard.LoadItem({.db = 3, .key = "some key", .string = "v"});
   for (int i = 0; i < 2000; ++i) {

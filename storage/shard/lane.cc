@@ -9,7 +9,7 @@
 namespace skein::storage {
 
 Lane::Lane(Shard* owner, HeldSlots* slots)
-    : owner_(*owner), keyspace_(&owner->keyspace(), slots), view_(owner, &keyspace_) {
+    : owner_(*owner), keyspace_(&owner->keyspace(), slots), view_(*owner, keyspace_) {
   view_.eviction().Seed(reinterpret_cast<uint64_t>(this));
 }
 

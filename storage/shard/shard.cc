@@ -17,7 +17,7 @@ namespace skein::storage {
 
 Shard::Shard(const ShardOptions& options, Log* log) : Shard(options, log, nullptr, nullptr) {}
 
-Shard::Shard(Shard* owner, KeyspaceLane* lane) : Shard(owner->context_.options(), nullptr, owner, lane) {}
+Shard::Shard(Shard& owner, KeyspaceLane& lane) : Shard(owner.context_.options(), nullptr, &owner, &lane) {}
 
 Shard::Shard(const ShardOptions& options, Log* log, Shard* owner, KeyspaceLane* lane)
     : owner_(owner != nullptr ? *owner : *this),

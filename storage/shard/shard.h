@@ -39,7 +39,7 @@ class Shard {
   // `log` outlives the shard; null: nothing is logged and LSNs stay 0.
   Shard(const ShardOptions& options, Log* log);
   // The view of `owner` that a lane gives to commands. See lane.h.
-  Shard(Shard* owner, KeyspaceLane* lane);
+  Shard(Shard& owner, KeyspaceLane& lane);
   ~Shard();
   Shard(const Shard&) = delete;
   Shard& operator=(const Shard&) = delete;

@@ -99,7 +99,7 @@ struct Move {
   SlotSet slots;
   uint32_t databases = 1;
   FakeLog log;
-  Shard source{ShardOptions{}, nullptr}, target{{}, &log};
+  Shard source{{}, nullptr}, target{{}, &log};
 };
 
 TEST(SlotExport, TheCopyAndItsLogEndUpEqualWhileTablesGrowAndShrink) {
@@ -116,7 +116,7 @@ TEST(SlotExport, TheCopyAndItsLogEndUpEqualWhileTablesGrowAndShrink) {
     Digest wanted = DigestOfSlot(move.source, Key("a").slot);
     wanted ^= DigestOfSlot(move.source, Key("b").slot);
     EXPECT_EQ(DigestOf(move.target), wanted);
-    Shard replica(ShardOptions{}, nullptr);
+    Shard replica({}, nullptr);
     for (const FakeLog::Record& r : move.log.records) ASSERT_TRUE(replica.ApplyRecord(r.db, r.time, r.body).ok());
     EXPECT_EQ(DigestOf(replica), wanted);
   }

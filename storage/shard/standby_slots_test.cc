@@ -27,7 +27,7 @@ class StandbySlotsTest : public testing::Test {
   }
 
   FakeLog log_;
-  Shard shard_{{}, &log_}, copy_{ShardOptions{}, nullptr};
+  Shard shard_{{}, &log_}, copy_{{}, nullptr};
   StandbySlots slots_{&shard_, /*generation=*/7, /*sharded=*/true};
 };
 

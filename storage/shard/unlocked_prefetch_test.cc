@@ -60,7 +60,7 @@ class UnlockedPrefetch : public testing::Test {
     EXPECT_GT(found, keys_.size() * 9 / 10);
   }
 
-  Shard shard_{ShardOptions{}, nullptr};
+  Shard shard_{{}, nullptr};
   std::vector<std::string> names_;
   std::vector<Key> keys_;
   std::atomic<size_t> sections_{0};
