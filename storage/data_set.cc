@@ -325,7 +325,7 @@ absl::Status CheckFolder(const DataSetOptions& configured, const std::string& di
 // The positions in the RDB file, if this node can continue from them. Loading the file reports any error.
 std::vector<SavedPosition> UsablePositions(const DataSetOptions& options) {
   std::vector<SavedPosition> saved = FindDump(options).value_or(std::nullopt).value_or(DumpHead()).positions;
-  const bool adopts_count = !options.shards_configured && !options.shards_fixed;
+  const bool adopts_count = options.follow && !options.shards_configured && !options.shards_fixed;
   if (saved.size() != options.shards && (!adopts_count || saved.size() > kMaxShards)) return {};
   // A primary that no longer has replicas is spared the cost of a log.
   if (!options.follow && std::ranges::none_of(saved, &SavedPosition::backlog)) return {};
