@@ -29,6 +29,11 @@ constexpr int64_t kAheadMs = 10;
 bool InRound(ShardHost* host) { return host->memory().quota.load(std::memory_order_acquire) != 0; }
 bool IsNear(uint64_t used, uint64_t limit) { return limit != 0 && used > limit - limit / kNear; }
 
+// Lanes that write are nearly always a little above the limit, and evict for that by themselves.
+uint64_t ExcessOfLanes(ShardLocks& locks, uint64_t limit) {
+  return locks.shared().enabled() ? 2 * SpareBytes(locks.shards(), limit) * locks.shards().loop_count() : 0;
+}
+
 // The growth that no eviction has made up for, including that of writes since the last MakeRoom.
 uint64_t Unpaid(ShardHost& host) {
   const uint64_t entry_bytes = host.shard()->entry_bytes();
@@ -162,7 +167,14 @@ void MemoryLimit::Tend(ShardHost& host) {
 
 void MemoryLimit::Tick(ShardHost& host) {
   if (!loop_->paused()) RenewSurvey(host);
-  Tend(host);
+  // While writes continue, a round would stop all loops for what the next write evicts under slot locks.
+  const uint64_t limit = loop_->config().maxmemory, used = UsedByAll();
+  const bool written = host.state().entry_bytes != host.shard()->entry_bytes();
+  if (!written || !shards_.short_of_memory() || InRound(&host) || used <= limit ||
+      used > limit + ExcessOfLanes(*locks_, limit))
+    return Tend(host);
+  GrantRoom(host);
+  Publish(host);
 }
 
 void MemoryLimit::Tick() {
@@ -229,9 +241,7 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   const uint64_t grown = state.entry_bytes - std::min(before, state.entry_bytes);
   BeginRound();
   PayForGrowth(host, grown, used - limit);
-  // Lanes that write are nearly always a little above the limit, and evict for that by themselves.
-  const uint64_t of_lanes = locks_->shared().enabled() ? 2 * shards_.loop_count() * SpareBytes(shards_, limit) : 0;
-  if (EvictQuota(host) && UsedByAll() > limit + of_lanes) BeginRound();
+  if (EvictQuota(host) && UsedByAll() > limit + ExcessOfLanes(*locks_, limit)) BeginRound();
   if (InRound(&host)) WakeFor(host);
   if (!Exhausted()) return true;
   state.unpaid = 0;

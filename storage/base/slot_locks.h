@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstdint>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "storage/base/lock_probe.h"
@@ -47,7 +48,19 @@ class HeldSlots {
     return true;
   }
   // Like TryLock, for work such as sampling that can do without the slot.
-  bool Claim(uint16_t slot) { return Holds(slot) || TryLock(slot, LockStep::kClaimSlot); }
+  bool Claim(uint16_t slot) {
+    ++claims_.made;
+    if (Holds(slot) || TryLock(slot, LockStep::kClaimSlot)) return true;
+    ++claims_.missed;
+    claims_.repeated |= std::exchange(last_missed_, slot) == slot;
+    return false;
+  }
+  struct Claims {
+    uint64_t made = 0, missed = 0;
+    bool repeated = false;  // Two misses in a row were for the same slot.
+  };
+  // Describes the calls of Claim since the last call of this function.
+  Claims TakeClaims() { return std::exchange(claims_, {}); }
   // Releases all but the first `kept` slots.
   void Release(size_t kept = 0) {
     for (; held_.size() > kept; held_.pop_back()) {
@@ -60,6 +73,8 @@ class HeldSlots {
   std::atomic<uint32_t>* const words_;
   const uint32_t own_;
   std::vector<uint16_t> held_;
+  Claims claims_;
+  uint16_t last_missed_ = kNoSlot;
 };
 
 }  // namespace skein::storage

@@ -24,6 +24,11 @@ uint64_t EvictionScore(const Entry& entry, const EvictionRule& rule, const Acces
   }
 }
 
+// A slot that is met twice probably has many keys.
+bool MissedManyKeys(const HeldSlots::Claims& claims) {
+  return claims.repeated || (claims.missed > 2 && claims.missed * 4 >= claims.made);
+}
+
 }  // namespace
 
 uint64_t Evictor::Random() {
@@ -69,6 +74,20 @@ const EvictionSurvey& Evictor::survey() {
 
 Evictor::Choice Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access,
                               UnixMillis now, uint64_t floor, Exempt exempt) {
+  HeldSlots* const slots = KeyspaceLane::current_slots();
+  if (slots == nullptr) return Choose(keyspace, rule, access, now, floor, exempt);
+  slots->TakeClaims();
+  const Choice choice = Choose(keyspace, rule, access, now, floor, exempt);
+  // Sampling follows the counts of the last merge, so it finds little if most keys have since moved to other slots.
+  const bool outdated = !sample_.empty() && sample_.size() * 4 < size_t{rule.samples} * kBatch;
+  if (!outdated && !MissedManyKeys(slots->TakeClaims())) return choice;
+  sample_.clear();
+  sampled_for_ = 0;
+  return {};
+}
+
+Evictor::Choice Evictor::Choose(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access,
+                                UnixMillis now, uint64_t floor, Exempt exempt) {
   if (!(rule == kept_for_)) {
     kept_.clear();
     sample_.clear();

@@ -34,7 +34,8 @@ class Evictor {
     std::optional<Candidate> candidate;  // the key exists when Next returns
     bool spared = false;                 // there are keys, but those that were found score below the floor
   };
-  // The next key to evict, which has a score of at least `floor`.
+  // The next key to evict, which has a score of at least `floor`. A lane gets none while it cannot see a large part of
+  // the keys, because the best candidates may all be there.
   Choice Next(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
               uint64_t floor, Exempt exempt);
   // Summarizes the last sample of keys.
@@ -54,6 +55,8 @@ class Evictor {
   // One sampling pass serves this many evictions.
   static constexpr uint32_t kBatch = 8;
 
+  Choice Choose(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
+                uint64_t floor, Exempt exempt);
   void Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
               Exempt exempt);
   void Consider(uint64_t score, uint32_t db, const Entry& entry);
