@@ -59,6 +59,7 @@ class Capabilities {
   constexpr bool Has(Capability capability) const { return release_ >= static_cast<uint32_t>(capability); }
   // The capabilities that this node and `other` have in common.
   constexpr Capabilities SharedWith(Capabilities other) const { return release_ < other.release_ ? *this : other; }
+  bool operator==(const Capabilities&) const = default;
 
  private:
   explicit constexpr Capabilities(uint32_t release) : release_(release) {}

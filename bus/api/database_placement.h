@@ -54,6 +54,8 @@ class DatabasePlacements {
   // Takes a member's own vote, unless it has already voted on that change. Others may have counted its agreement.
   bool Vote(const DatabasePlacement& vote);
 
+  bool operator==(const DatabasePlacements&) const = default;
+
  private:
   std::vector<DatabasePlacement> entries_;
 };

@@ -18,6 +18,7 @@ struct IntactHistory {
   // nothing is known.
   std::vector<uint64_t> from = {};
   std::vector<uint64_t> epochs = {};  // the epochs of the latest such elections, except the election of `term`
+  bool operator==(const IntactHistory&) const = default;
 };
 
 }  // namespace skein::bus

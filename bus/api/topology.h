@@ -52,6 +52,7 @@ struct MemberIdentity {
   std::string name = "";     // cluster-announce-human-nodename, or empty
   // The public key of bus/trust/member_key.h. It is empty without tls-cluster, and before release 0.5.0.
   std::string member_key = "";
+  bool operator==(const MemberIdentity&) const = default;
 };
 
 // Whether a replica group shall gain slots or lose them (engine/scaling.cc). The numbers are part of the protocol.
@@ -138,11 +139,13 @@ struct TopologyNode {
   uint64_t offset = 0;  // sum of the node's log positions
   ReplicaTraits traits;
   int64_t link_down_since_ms = 0;  // Unix time at which this node learned of traits.link_down
+  bool operator==(const TopologyNode&) const = default;
 };
 
 struct SlotMove {
   uint16_t slot;
   std::string peer_id;  // 40 hex digits: migrating to / importing from
+  bool operator==(const SlotMove&) const = default;
 };
 
 // See bus/TRANSFERS.md. The numbers are those of proto::Transfer::Stage.
@@ -152,18 +155,21 @@ struct SlotTransfer {
   std::string id;  // 40 hex digits
   TransferStage stage;
   std::vector<SlotRange> slots;
+  bool operator==(const SlotTransfer&) const = default;
 };
 
 // The voters of a primary that names its own (bus/ELECTIONS.md).
 struct NamedElectorate {
   NodeIndex primary;
   std::vector<NodeIndex> voters;  // including the primary; kNobody for an unknown node
+  bool operator==(const NamedElectorate&) const = default;
 };
 
 // A shard whose nodes all have successors (engine/lost_shards.h).
 struct LostShardStatus {
   NodeIndex primary;
   std::string obstacle;  // why it cannot be replaced, or ""
+  bool operator==(const LostShardStatus&) const = default;
 };
 
 // Whether the promise of write-commit quorum holds for all slots (kOn), or for none (kOff).
@@ -182,6 +188,7 @@ struct ShardConfiguration {
   std::vector<NodeIndex> members;  // the in-sync copies, including the primary
   std::vector<NodeIndex> voters;
   std::vector<NodeIndex> abstaining = {};  // voters whose nodes.conf was restored, until they are admitted again
+  bool operator==(const ShardConfiguration&) const = default;
 };
 
 struct QuorumStatus {
@@ -213,12 +220,14 @@ struct QuorumStatus {
   uint64_t reconnects = 0;            // whenever this grows, a replica replaces its connections to the primary
   int64_t timeout_ms = 0;             // cluster-quorum-timeout, or its default
   IntactHistory intact_history = {};  // of its primary
+  bool operator==(const QuorumStatus&) const = default;
 };
 
 // A node of another cluster that expects one of its members at this node's address (engine/bootstrap_guard.h).
 struct BootstrapConflict {
   std::string caller_id;
   std::string caller_address;  // ip:port
+  bool operator==(const BootstrapConflict&) const = default;
 };
 
 // What automatic placement aims at on this node, and what it is waiting for.
@@ -228,6 +237,7 @@ struct PlacementStatus {
   // While a formation is pending: why, and what the operator can do.
   std::string formation_waits_for, formation_needs;
   std::string failing_seeds;  // while seeds are needed: those that lead to no member
+  bool operator==(const PlacementStatus&) const = default;
 };
 
 struct Topology {
@@ -266,9 +276,13 @@ struct Topology {
 
   const TopologyNode& me() const { return nodes[0]; }
   bool Owns(uint16_t slot) const { return owner[slot] == 0; }
+  bool operator==(const Topology&) const = default;
 };
 
 using TopologyPtr = std::shared_ptr<const Topology>;
+
+// Whether `next` differs from `before` only in what every heartbeat changes: the nodes' offsets and ping times.
+bool IsRefreshOf(const Topology& before, Topology next);
 
 }  // namespace skein::bus
 

@@ -65,6 +65,8 @@ struct Awaited {
   std::vector<storage::StreamId> after = {};
   // It runs again after so many milliseconds even if no key changes (XREADGROUP CLAIM); 0: it does not.
   int64_t retry_ms = 0;
+  // When it runs again, it uses no key but the one that was written, and does not block again.
+  bool pops = false;
 };
 
 // One run of a command that may wait.

@@ -64,7 +64,8 @@ void PopFirstOrWait(Call& call, storage::ValueType type, Args keys, std::string_
   if (!timeout_ms) return;
   const bool again = call.waiting != nullptr && !call.waiting->written.empty();
   if (PopFirst(call, again ? call.waiting->written : keys, as, take)) return;
-  if (!Await(call, type, keys, *timeout_ms)) call.reply->NullArray();
+  if (!Await(call, type, keys, *timeout_ms)) return call.reply->NullArray();
+  call.waiting->awaited->pops = true;
 }
 
 }  // namespace skein::node

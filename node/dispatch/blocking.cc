@@ -44,7 +44,7 @@ void Blocking::Begin(ClientSession& s, const ShardWork& work, const Awaited& awa
   ++loop_->stats().blocked;
   auto client = std::make_unique<BlockedClient>(work, loop_->index(), deferred_->Defer(s), s.block->probe);
   client->user = s.st.account;
-  host.state().blocked.Add(std::move(client), awaited);
+  host.blocked().Add(std::move(client), awaited);
   retries_.Schedule(host, s.st.id, awaited);
   if (s.st.forwarded) s.relay->OnBlocked(work.argv, awaited);
 }
@@ -58,7 +58,7 @@ void Blocking::End(ClientSession& s) {
 
 void Blocking::Cancel(const ClientSession& s, std::string_view why) {
   const auto cancel = [this, client = s.st.id, ticket = s.deferred_ticket, why = std::string(why)](ShardHost& host) {
-    const BlockedClient* const waiting = host.state().blocked.Get(client);
+    const BlockedClient* const waiting = host.blocked().Get(client);
     if (waiting == nullptr || waiting->ticket != ticket) return;  // its reply is on its way, or has arrived
     // Under write-commit quorum, a timeout is a read like any other: it says that the keys are empty.
     const bool read = why.empty() && host.state().gate.routing->governs();
@@ -73,7 +73,7 @@ void Blocking::Cancel(const ClientSession& s, std::string_view why) {
 
 void Blocking::Disconnect(const ClientSession& s) {
   const auto end = [this, client = s.st.id](ShardHost& host) {
-    if (host.state().blocked.Get(client) == nullptr) return;  // its reply is on its way
+    if (host.blocked().Get(client) == nullptr) return;  // its reply is on its way
     GiveUp(host, client, [](ReplyWriter&) {});
     SendAnswers();
   };
@@ -125,7 +125,7 @@ void Blocking::DeliverAnswers() {
 
 void Blocking::GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(ReplyWriter&)> write,
                       const LogPoint& point) {
-  const std::unique_ptr<BlockedClient> taken = host.state().blocked.Take(client);
+  const std::unique_ptr<BlockedClient> taken = host.blocked().Take(client);
   Buffer out;
   ReplyWriter reply(&out, taken->work().caller.resp);
   write(reply);
@@ -144,14 +144,14 @@ bool Blocking::Authorize(ShardHost& host, BlockedClient* client) {
 }
 
 bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64_t* arrival) {
-  BlockedClients& clients = host.state().blocked;
+  BlockedClients& clients = host.blocked();
   const storage::Key name(key.name, storage::KeySlot(key.db, key.name));
-  storage::Shard& shard = *host.shard();
+  storage::Shard& shard = *locks_->ShardOf(host);
   shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
   const storage::Entry* const entry = shard.Find(key.db, name, storage::Shard::Touch::kNo);
   BlockedClient* const client =
       clients.First(key, entry == nullptr ? std::nullopt : std::optional(entry->type()), *arrival);
-  executor_->PointOf(host, name.slot, shard.End(), /*write=*/false);
+  executor_->PointOf(host, name.slot, executor_->EndRecord(host), /*write=*/false);
   if (client == nullptr) return false;
   *arrival = client->arrival;
   // This is a system call under the lock, but an element that went to a closed connection would be lost.
@@ -188,8 +188,13 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
 void Blocking::ServeReady(ShardHost& host) {
   // While nobody may write, those who wait for others' writes wait on.
   if (loop_->paused()) return;
+  // Under slot locks, pops rely on the admission of the write that serves them. That may have become outdated during a
+  // slow command, so the home loop then serves or refuses them under the exclusive lock.
+  if (locks_->shared().active() &&
+      (!executor_->HasLease() || (locks_->shards().any_held_long() && locks_->shards().gate_change_pending())))
+    return;
   outbox_->set_author(0);  // what follows is the work of other clients
-  BlockedClients& clients = host.state().blocked;
+  BlockedClients& clients = host.blocked();
   // What one takes from a key another may wait for in its new place. Keys without room are looked at once.
   for (size_t left = clients.ready_count() + clients.size(); left > 0; --left) {
     const std::optional<BlockedClients::Key> key = clients.TakeReady();
@@ -209,7 +214,7 @@ void Blocking::ServeHomeShards() {
 
 void Blocking::GiveUpAll() {
   for (ShardHost* host : home_->hosts()) {
-    for (const uint64_t id : host->state().blocked.All()) {
+    for (const uint64_t id : host->blocked().All()) {
       GiveUp(*host, id, [](ReplyWriter& reply) { reply.Error(kStateChanged); });
     }
   }
@@ -220,7 +225,7 @@ void Blocking::Review() {
   const WriteGate& gate = home_->gate();
   const Config& config = loop_->config();
   for (ShardHost* host : home_->hosts()) {
-    BlockedClients& clients = host->state().blocked;
+    BlockedClients& clients = host->blocked();
     for (const uint64_t id : clients.All()) {
       const BlockedClient& client = *clients.Get(id);
       const ShardWork& work = client.work();

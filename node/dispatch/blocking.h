@@ -27,7 +27,8 @@ class Blocking {
            MessageOutbox* outbox, Connections* connections, DeferredReplies* deferred);
 
   // ---- This loop's clients
-  // Blocks the client after its command has found no data. Requires the storage shard's lock.
+  // Blocks the client after its command has found no data. Requires the storage shard's exclusive lock or, for a pop,
+  // SharedLocks::LockBlockedClients.
   void Begin(ClientSession& s, const ShardWork& work, const Awaited& awaited, ShardHost& host);
   // Unblocks the client with the error `why`, or with the timeout reply if `why` is empty.
   void Cancel(const ClientSession& s, std::string_view why);
@@ -42,12 +43,13 @@ class Blocking {
   // ---- Any loop's clients
   // Runs the blocked commands whose keys have become ready. Call after a command, with the storage shard's lock held.
   void Serve(ShardHost& host) {
-    if (host.state().blocked.any_ready()) [[unlikely]]
+    if (host.blocked().any_ready()) [[unlikely]]
       ServeReady(host);
   }
-  // The same for all shards whose locks the loop holds.
+  // The same for all shards whose exclusive locks or blocked clients the loop holds.
   void ServeHeld() {
     for (ShardHost* host : locks_->held()) Serve(*host);
+    if (ShardHost* const host = locks_->shared().host_of_blocked_clients()) Serve(*host);
   }
   // Delivers the replies produced by Serve and ServeHeld. Call after the reply of the triggering command, so that
   // subscribers see that command and those it has unblocked as one step.

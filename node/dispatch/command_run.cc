@@ -34,7 +34,7 @@ class CommandRun::ExclusiveSteps {
   bool End(ShardHost& host, const Prepared& p, storage::Lsn end, bool write, LogPoint* point) {
     run_.executor_.FindPoint(host, run_.executor_.SlotOfPoint(p.spec(), p.slot, p.multiple_keys), end, write, point);
     if (write) allowance_.AfterWrite(host);
-    if (!host.state().blocked.any_ready()) [[likely]]
+    if (!host.blocked().any_ready()) [[likely]]
       return false;
     run_.blocking_.Serve(host);
     return true;
@@ -60,8 +60,8 @@ class CommandRun::SharedSteps {
     if (lane_ == nullptr || !executor_.AdmitsRun(*lane_) || (write && !executor_.TakesWrite(*lane_, p.slot)))
       return nullptr;
     const bool locked = !p.multiple_keys && !run_.locks_.waiting() && !host.IsObserved(p.slot, p.key->bytes) &&
-                        shared_.slots().TryLock(p.slot);
-    return locked || LockAll(host, p, batch.argv(i)) ? &lane_->view() : nullptr;
+                        shared_.slots().TryLock(p.slot) && !(write && host.blocked().MayHavePop(p.slot, p.key->bytes));
+    return locked || LockAll(host, p, batch.argv(i), write) ? &lane_->view() : nullptr;
   }
   bool End(ShardHost& host, const Prepared& /*p*/, storage::Lsn end, bool write, LogPoint* point) {
     *point = {.shard = host.index, .write = write, .wrote = end, .read_only = !write};
@@ -86,10 +86,10 @@ class CommandRun::SharedSteps {
   }
 
  private:
-  [[gnu::noinline]] bool LockAll(ShardHost& host, const Prepared& p, Args argv) {
+  [[gnu::noinline]] bool LockAll(ShardHost& host, const Prepared& p, Args argv, bool write) {
     run_.keys_.Clear();
     run_.keys_.Add(p, argv);
-    return run_.keys_.LockSlots(host) == KeyLocks::Result::kLocked;
+    return run_.keys_.LockSlots(host) == KeyLocks::Result::kLocked && !(write && run_.keys_.MayServePop(host));
   }
 
   CommandRun& run_;

@@ -112,7 +112,7 @@ class Dispatcher final : public ConnectionHandler {
   Outcome ExecuteOnShard(ClientSession& s, Prepared& p, Args argv);
   // Returns nullopt if the command needs the exclusive lock.
   std::optional<Outcome> ExecuteOnSlots(ClientSession& s, Prepared& p, Args argv, ShardHost& host);
-  // Returns nullopt if the command has to block, which it cannot do under slot locks.
+  // Returns nullopt if the command has to block, and cannot do so under slot locks.
   std::optional<Outcome> RunOnShard(ClientSession& s, Prepared& p, Args argv, ShardHost& host);
   Outcome ExecuteOnSession(ClientSession& s, Prepared& p, Args argv);
   // Executes a script, or a command that runs on all storage shards.

@@ -132,7 +132,7 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
 }
 
 std::optional<Outcome> Dispatcher::ExecuteOnSlots(ClientSession& s, Prepared& p, Args argv, ShardHost& host) {
-  // A command that has to block runs a second time, which must not show.
+  // A command that has to block may run a second time, which must not show.
   if (p.info->waits &&
       (parts_.meter->has_monitors() || (parts_.loop->config().notify_keyspace_events & kKeyMisses) != 0 ||
        parts_.loop->config().cluster_slot_stats_enabled))
@@ -166,7 +166,10 @@ std::optional<Outcome> Dispatcher::RunOnShard(ClientSession& s, Prepared& p, Arg
         parts_.executor->Run(work, host, reply.writer(), waiting, may_refer ? &s.references : nullptr);
     if (done.how == WorkResult::kNoRoom) [[unlikely]]
       return responder_.Park(s, Park::kProgress);
-    if (done.how == WorkResult::kWaits && locks_.shared().active()) return std::nullopt;
+    if (done.how == WorkResult::kWaits && locks_.shared().active()) {
+      if (!waiting->awaited->pops || !locks_.shared().LockBlockedClients(host)) return std::nullopt;
+      parts_.executor->CountLocked(1);
+    }
     s.st.asking = false;
     parts_.loop->stats().handed_over += host.home != parts_.loop->index() ? 1 : 0;
     if (done.how == WorkResult::kWaits) [[unlikely]] {
@@ -174,7 +177,7 @@ std::optional<Outcome> Dispatcher::RunOnShard(ClientSession& s, Prepared& p, Arg
       reply.EndDeferred(p.info);
       return Outcome::kStop;
     }
-    if (!locks_.shared().active()) parts_.blocking->Serve(host);
+    locks_.shared().active() ? parts_.blocking->ServeHeld() : parts_.blocking->Serve(host);
     reply.End(p.info, {&done.point, 1}, done.refusal);
   }
   parts_.blocking->SendAnswers();

@@ -36,7 +36,13 @@ KeyLocks::Result KeyLocks::Lock(ShardHost& host, uint32_t db, uint32_t flags, si
   if (lane == nullptr) return must_wait ? Result::kMustWait : Result::kNeedsExclusive;
   if (write && !executor_.AdmitsWrite(*lane, keys_.front().slot, db)) return Result::kNeedsExclusive;
   if (only_this_shard) shared_.Leave(&host);
-  return LockSlots(host);
+  const Result result = LockSlots(host);
+  if (result != Result::kLocked || !write || !MayServePop(host)) return result;
+  return shared_.LockBlockedClients(host) ? Result::kLocked : Result::kNeedsExclusive;
+}
+
+bool KeyLocks::MayServePop(ShardHost& host) const {
+  return std::ranges::any_of(keys_, [&](const Key& key) { return host.blocked().MayHavePop(key.slot, key.name); });
 }
 
 KeyLocks::Result KeyLocks::LockSlots(ShardHost& host) {

@@ -43,6 +43,8 @@ class KeyLocks {
   Result Lock(ShardHost& host, uint32_t db, uint32_t flags, size_t request_bytes, bool only_this_shard = false);
   // Only the last step, for a run.
   Result LockSlots(ShardHost& host);
+  // Whether a write to the locked keys may have to serve a blocked pop, which a run cannot do.
+  bool MayServePop(ShardHost& host) const;
 
  private:
   // More keys would meet the slots of other loops in nearly every attempt.

@@ -27,13 +27,13 @@ class RetryTimers {
 
   // With the shard's lock, after each run of a command that leaves its client blocked.
   void Schedule(ShardHost& host, uint64_t client, const Awaited& awaited) {
-    host.state().blocked.SetRetry(client, awaited.retry_ms == 0 ? 0 : loop_->now_mono_ms() + awaited.retry_ms);
+    host.blocked().SetRetry(client, awaited.retry_ms == 0 ? 0 : loop_->now_mono_ms() + awaited.retry_ms);
     if (awaited.retry_ms != 0) Arm(host);
   }
 
  private:
   void Arm(ShardHost& host) {
-    const int64_t next_ms = host.state().blocked.next_retry_ms();
+    const int64_t next_ms = host.blocked().next_retry_ms();
     deadlines_.Remove(std::exchange(armed_ms_[host.index], next_ms), host.index);
     deadlines_.Add(next_ms, host.index);
   }
@@ -41,7 +41,7 @@ class RetryTimers {
     // The storage shards may have been replaced since the timer was set.
     if (shard >= locks_->shards().count()) return;
     locks_->WithShard(locks_->shards().at(static_cast<uint32_t>(shard)), [this](ShardHost& host) {
-      host.state().blocked.MarkRetriesReady(loop_->now_mono_ms());
+      host.blocked().MarkRetriesReady(loop_->now_mono_ms());
       serve_(host);
       Arm(host);
     });

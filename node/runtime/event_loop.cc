@@ -161,7 +161,7 @@ void EventLoop::OnMailbox() {
   RefreshConfig();
   RunHeldMessages();  // before other work uses up the turn that they have reserved
   if (TakeProgress()) handler_->OnProgress();
-  bool held = !RunHeldMessages();
+  RunHeldMessages();
   const int64_t deadline = ReadClockNanos(CLOCK_MONOTONIC) + kDrainNanos;
   do {
     std::unique_ptr<Message> message = mailbox_.Take();
@@ -169,19 +169,20 @@ void EventLoop::OnMailbox() {
     RefreshConfig();
     if (message->kind == MessageKind::kImmediate) {
       message->run();
-    } else if (held || !handler_->RunControl(message->run)) {
-      held = true;
+    } else {
       held_.push_back(std::move(message));
+      RunHeldMessages();
     }
   } while (ReadClockNanos(CLOCK_MONOTONIC) < deadline);
   mailbox_.Wake();
 }
 
-bool EventLoop::RunHeldMessages() {
+void EventLoop::RunHeldMessages() {
+  const auto is_control = [](const auto& message) { return message->kind == MessageKind::kControl; };
   for (; !held_.empty(); held_.pop_front()) {
-    if (!handler_->RunControl(held_.front()->run)) return false;
+    if (!handler_->RunControl(held_.front()->run, draining() || stopped() || std::ranges::any_of(held_, is_control)))
+      return;
   }
-  return true;
 }
 
 void EventLoop::RunImmediateMessages() {

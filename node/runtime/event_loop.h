@@ -36,8 +36,9 @@ class EventLoop : public LoopClock {
     virtual void BeforeWait() = 0;
     // Something that clients or flows wait for may have happened: see NotifyProgress.
     virtual void OnProgress() = 0;
-    // Runs a kControl message. Returns false if it must be retried; OnProgress is then called later.
-    virtual bool RunControl(const std::function<void()>& fn) = 0;
+    // Runs a message with its locks, which it `waits` for unless a long script holds them. Returns false if the message
+    // must be retried; OnProgress is then called later.
+    virtual bool RunControl(const std::function<void()>& fn, bool waits) = 0;
     // Called after the events have been handled, and after each timer.
     virtual void AfterEvents() = 0;
     // Runs outside libuv, so it may write logs. Returns false if another thread has taken over the loop (see
@@ -143,14 +144,14 @@ class EventLoop : public LoopClock {
   void NotePolled() { polled_ms_.store(static_cast<int64_t>(turn_began_ms_), std::memory_order_relaxed); }
   void OnMailbox();
   // Returns false if a message still has to wait.
-  bool RunHeldMessages();
+  void RunHeldMessages();
   void WakeOthers();
 
   Loops* const loops_;
   const uint32_t index_;
   Handler* const handler_;
   Mailbox mailbox_;
-  std::deque<std::unique_ptr<Message>> held_;  // kControl messages that wait for a script, in order
+  std::deque<std::unique_ptr<Message>> held_;  // messages that wait for locks or for a script, in order
   LoopThreads threads_{"loop-" + std::to_string(index_), [this] { return Run(); }};
   uv_loop_t uv_{};
   uv_poll_t mailbox_poll_{};

@@ -18,6 +18,9 @@ enum class MessageKind : uint8_t {
   // Runs with the locks of the loop's home shards, in order with others of this kind. It waits for a long script that
   // runs on the loop or holds one of those locks.
   kControl,
+  // The same, but the loop serves its clients while a slow command holds one of the locks, until a kControl message
+  // is queued behind this one.
+  kBackground,
   // Runs without locks, even in the middle of a script.
   kImmediate,
 };

@@ -25,16 +25,20 @@ namespace {
 
 void DistributeTopology(const BusReceivers& node, const bus::TopologyPtr& topology) {
   if (!topology->unsharded) node.shared->loops.SetFirstClientId(FirstClientId(topology->me().id()));
+  const bus::TopologyPtr before = node.bus->topology();
+  const bool refresh = before != nullptr && bus::IsRefreshOf(*before, *topology);
   node.bus->SetTopology(topology);
   // The last loop to apply it tells the bus that no older topology is in use.
   const auto left = std::make_shared<std::atomic<uint32_t>>(node.loops->count());
-  node.loops->PostToAll([node, topology, left, pending = node.shared->shards.BeginGateChange()](LoopImpl& loop) {
-    loop.home().ApplyTopology(topology);
+  const auto apply = [node, topology, left, refresh,
+                      pending = refresh ? nullptr : node.shared->shards.BeginGateChange()](LoopImpl& loop) {
+    loop.home().ApplyTopology(topology, refresh);
     if (loop.index() == 0 && !loop.home().gate().starting) node.replication->OnTopology(topology);
     if (left->fetch_sub(1, std::memory_order_acq_rel) != 1) return;
     node.bus->get()->TopologyApplied(topology->version);
     ReviewPlacements(topology, node.shared->shards, node.loops, node.bus);
-  });
+  };
+  node.loops->PostToAll(apply, refresh ? MessageKind::kBackground : MessageKind::kControl);
   node.migrations->OnTopology(topology);
   node.catalog->Wake();
 }

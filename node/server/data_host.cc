@@ -90,12 +90,13 @@ void DataHost::Swap(std::unique_ptr<storage::DataSet>* data) {
   shards_->Reset(data_.get());
   hooks_.exchanged();
   data_->BeginServing([this, served = data_.get()](uint32_t shard, std::function<void(storage::Shard&)> fn) {
-    loops_->Post(shards_->HomeOf(shard), [this, served, shard, fn = std::move(fn)](LoopImpl&) {
+    auto run = [this, served, shard, fn = std::move(fn)](LoopImpl&) {
       if (data_.get() != served) return;  // it has been replaced, so nothing waits for this call
       fn(served->shard(shard));
       // `fn` may have attached another log, which must be visible to other threads before its writer notifies them.
       if (shards_->at(shard).Publish()) served->shard(shard).log()->Kick();
-    });
+    };
+    loops_->Post(shards_->HomeOf(shard), std::move(run), MessageKind::kBackground);
   });
 }
 

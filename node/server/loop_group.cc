@@ -77,13 +77,13 @@ void LoopGroup::Destroy() {
   loops_.clear();
 }
 
-void LoopGroup::Post(uint32_t index, std::function<void(LoopImpl&)> fn) const {
+void LoopGroup::Post(uint32_t index, std::function<void(LoopImpl&)> fn, MessageKind kind) const {
   LoopImpl* const loop = &at(index);
-  loop->events().Post([loop, fn = std::move(fn)] { fn(*loop); }, MessageKind::kControl);
+  loop->events().Post([loop, fn = std::move(fn)] { fn(*loop); }, kind);
 }
 
-void LoopGroup::PostToAll(const std::function<void(LoopImpl&)>& fn) const {
-  for (uint32_t i = 0; i < count(); ++i) Post(i, fn);
+void LoopGroup::PostToAll(const std::function<void(LoopImpl&)>& fn, MessageKind kind) const {
+  for (uint32_t i = 0; i < count(); ++i) Post(i, fn, kind);
 }
 
 bool LoopGroup::WhilePaused(const std::function<bool(LoopImpl&)>& ready, const std::function<bool()>& change,

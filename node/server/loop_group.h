@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "bus/link/socket.h"
 #include "node/replication/host.h"
+#include "node/runtime/mailbox.h"
 #include "node/runtime/stall_watchdog.h"
 #include "node/server/loop_impl.h"
 #include "storage/base/mutex.h"
@@ -39,8 +40,8 @@ class LoopGroup final : public CommitSignals {
   uint32_t count() const { return static_cast<uint32_t>(loops_.size()); }
   LoopImpl& at(uint32_t index) const { return *loops_[index]; }
   // Runs `fn` on a loop, with the locks of its home shards.
-  void Post(uint32_t index, std::function<void(LoopImpl&)> fn) const;
-  void PostToAll(const std::function<void(LoopImpl&)>& fn) const;
+  void Post(uint32_t index, std::function<void(LoopImpl&)> fn, MessageKind kind = MessageKind::kControl) const;
+  void PostToAll(const std::function<void(LoopImpl&)>& fn, MessageKind kind = MessageKind::kControl) const;
   // Pauses all loops, and calls `ready` on each. If all return true, calls `change` on the calling thread. If that also
   // returns true, each loop runs `adopt`, and no loop resumes before all have done so. Returns false if nothing was
   // changed. Do not call it on a loop's thread.

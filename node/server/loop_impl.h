@@ -170,7 +170,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   void OnThreadStart() override;
   void BeforeWait() override;
   void OnProgress() override;
-  bool RunControl(const std::function<void()>& fn) override { return home_.WithLocks(fn); }
+  bool RunControl(const std::function<void()>& fn, bool waits) override { return home_.WithLocks(fn, waits); }
   void AfterEvents() override;
   bool EndOfTurn() override;
   // Does what the commands of a batch have left for later.

@@ -8,6 +8,8 @@
 #include <span>
 #include <thread>
 
+#include "storage/base/lock_probe.h"
+
 namespace skein::node {
 
 bool ConnectionProbe::Connected() const {
@@ -27,28 +29,50 @@ bool ConnectionProbe::Cancel() {
 }
 
 void BlockedClients::Filter::Count(uint32_t db, std::string_view key, int change) {
-  uint8_t& count = counts_[PlaceOf(storage::KeySlot(db, key), key)];
-  if (count != UINT8_MAX) count += change;
+  std::atomic<uint8_t>& count = counts_[PlaceOf(storage::KeySlot(db, key), key)];
+  if (const uint8_t before = count.load(std::memory_order_relaxed); before != UINT8_MAX)
+    count.store(static_cast<uint8_t>(before + change), std::memory_order_relaxed);
 }
 
-bool BlockedClients::Filter::MayHave(uint16_t slot) const {
-  return std::ranges::any_of(std::span(counts_).subspan(slot * kPlacesASlot, kPlacesASlot), std::identity());
+bool BlockedClients::Filter::MayHaveAny(uint16_t slot) const {
+  return std::ranges::any_of(std::span(counts_).subspan(slot * kPlacesASlot, kPlacesASlot),
+                             [](const auto& count) { return count.load(std::memory_order_relaxed) != 0; });
 }
 
 const std::string& BlockedClients::NameOf(uint32_t db, std::string_view key) const {
   return name_.assign(reinterpret_cast<const char*>(&db), sizeof(db)).append(key);
 }
 
+bool BlockedClients::TryLock() {
+  if (locked_.load(std::memory_order_relaxed) || locked_.exchange(true, std::memory_order_acquire)) return false;
+  storage::NoteLockStep(storage::LockStep::kLockLatch, &locked_);
+  return true;
+}
+
+void BlockedClients::Unlock() {
+  storage::NoteLockStep(storage::LockStep::kUnlockLatch, &locked_);
+  locked_.store(false, std::memory_order_release);
+}
+
+void BlockedClients::Count(const BlockedClient& client, std::string_view key, Queue* queue, int change) {
+  const auto first_or_last = [change](size_t& count) { return change > 0 ? count++ == 0 : --count == 0; };
+  const bool pops = client.awaited.pops;
+  if (first_or_last(pops ? queue->pops : queue->others))
+    (pops ? popped_keys_ : other_keys_).Count(client.work().caller.db, key, change);
+  if (!client.awaited.type && first_or_last(queue->untyped)) untyped_keys_ += change;
+}
+
 void BlockedClients::Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited) {
   BlockedClient& c = *client;
   c.awaited = awaited;
   c.arrival = ++arrivals_;
-  if (!awaited.type) ++untyped_;
+  if (!awaited.pops) ++others_;
+  if (awaited.pops && !had_pops_) had_pops_ = true;
   for (const std::string_view key : c.keys()) {
     Queue& queue = queues_[NameOf(c.work().caller.db, key)];
-    if (queue.clients.empty()) awaited_.Count(c.work().caller.db, key, 1);
-    queue.clients.emplace(std::pair(awaited.type, c.arrival), &c);
+    if (queue.clients.emplace(std::pair(awaited.type, c.arrival), &c).second) Count(c, key, &queue, 1);
   }
+  key_count_.store(queues_.size(), std::memory_order_relaxed);
   clients_[c.client()] = std::move(client);
 }
 
@@ -58,15 +82,15 @@ std::unique_ptr<BlockedClient> BlockedClients::Take(uint64_t client) {
   std::unique_ptr<BlockedClient> taken = std::move(at->second);
   clients_.erase(at);
   retries_.erase({taken->retry_at_ms, client});
-  if (!taken->awaited.type) --untyped_;
+  if (!taken->awaited.pops) --others_;
   for (const std::string_view key : taken->keys()) {
     const auto queue = queues_.find(NameOf(taken->work().caller.db, key));
-    if (queue == queues_.end()) continue;  // the key was named twice
-    queue->second.clients.erase({taken->awaited.type, taken->arrival});
-    if (!queue->second.clients.empty()) continue;
-    queues_.erase(queue);
-    awaited_.Count(taken->work().caller.db, key, -1);
+    // The key may have been named twice.
+    if (queue == queues_.end() || queue->second.clients.erase({taken->awaited.type, taken->arrival}) == 0) continue;
+    Count(*taken, key, &queue->second, -1);
+    if (queue->second.clients.empty()) queues_.erase(queue);
   }
+  key_count_.store(queues_.size(), std::memory_order_relaxed);
   return taken;
 }
 
@@ -78,17 +102,8 @@ BlockedClient* BlockedClients::First(const Key& key, std::optional<storage::Valu
     return first == queue->second.clients.end() || first->first.first != awaited ? nullptr : first->second;
   };
   BlockedClient* const typed = first_for(type);
-  BlockedClient* const untyped = untyped_ == 0 ? nullptr : first_for(std::nullopt);
+  BlockedClient* const untyped = queue->second.untyped == 0 ? nullptr : first_for(std::nullopt);
   return untyped == nullptr || (typed != nullptr && typed->arrival < untyped->arrival) ? typed : untyped;
-}
-
-size_t BlockedClients::KeysAwaitedForAnyChange() const {
-  if (untyped_ == 0) return 0;
-  // Clients without a type sort first.
-  return std::ranges::count_if(queues_, [](const auto& named) {
-    const auto& clients = named.second.clients;
-    return !clients.empty() && !clients.begin()->first.first.has_value();
-  });
 }
 
 std::vector<uint64_t> BlockedClients::All() const {
@@ -120,8 +135,9 @@ void BlockedClients::MarkRetriesReady(int64_t now_ms) {
 
 void BlockedClients::OnChange(const storage::Change& change) {
   if (!change.key.empty() || change.slot != storage::kNoSlot) {
-    const bool matters = change.exists || untyped_ > 0;
-    if (matters && awaited_.MayHave(change.slot, change.key)) MarkReady(NameOf(change.db, change.key));
+    const bool matters = change.exists || untyped_keys_ > 0;
+    if (matters && (MayHavePop(change.slot, change.key) || MayNeedExclusive(change.slot, change.key)))
+      MarkReady(NameOf(change.db, change.key));
     return;
   }
   // A whole database: it may hold other things now.

@@ -1,5 +1,6 @@
 // Clients that wait until a key of one storage shard holds a value, in the order in which they came. Guarded by the
-// shard's lock.
+// shard's exclusive lock. In shared mode, a loop may add and serve pops (Awaited::pops) while it holds their slots and
+// the lock of TryLock.
 #ifndef SKEIN_NODE_SHARDS_BLOCKED_CLIENTS_H_
 #define SKEIN_NODE_SHARDS_BLOCKED_CLIENTS_H_
 
@@ -84,17 +85,26 @@ class BlockedClients {
     std::string name;
   };
 
+  // ---- With the shard's lock in either mode
+  size_t keys() const { return key_count_.load(std::memory_order_relaxed); }
+  // Keys whose deletion wakes a client.
+  size_t keys_awaited_for_any_change() const { return untyped_keys_; }
+  // Whether a client is blocked in a command other than a pop.
+  bool any_needs_exclusive() const { return others_ != 0; }
+  // These return false only if no such client waits for this key in any database, or without a key, for any key of the
+  // slot. The answer about pops holds only while the caller holds the slot.
+  bool MayNeedExclusive(uint16_t slot, std::optional<std::string_view> key) const {
+    return others_ != 0 && other_keys_.MayHave(slot, key);
+  }
+  bool MayHavePop(uint16_t slot, std::optional<std::string_view> key) const {
+    return had_pops_.load(std::memory_order_relaxed) && popped_keys_.MayHave(slot, key);
+  }
+  bool TryLock();
+  void Unlock();
+
+  // ---- With the exclusive lock, or after TryLock
   bool empty() const { return clients_.empty(); }
   size_t size() const { return clients_.size(); }
-  size_t keys() const { return queues_.size(); }
-  // Keys whose deletion wakes a client.
-  size_t KeysAwaitedForAnyChange() const;
-  bool any_awaits_any_change() const { return untyped_ != 0; }
-  // Returns false only if no client waits for this key in any database, or without a key, for any key of the slot.
-  bool MayAwait(uint16_t slot, std::optional<std::string_view> key) const {
-    return !empty() && (key.has_value() ? awaited_.MayHave(slot, *key) : awaited_.MayHave(slot));
-  }
-
   void Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited);
   // Removes and returns the client; null if it is not blocked.
   std::unique_ptr<BlockedClient> Take(uint64_t client);
@@ -126,32 +136,44 @@ class BlockedClients {
   struct Queue {
     std::map<std::pair<std::optional<storage::ValueType>, uint64_t>, BlockedClient*> clients;  // by arrival
     bool ready = false;
+    size_t pops = 0, others = 0, untyped = 0;  // how many of the clients are of each kind
   };
   // A counting filter that rules out most keys without blocked clients, without hashing them again.
   class Filter {
    public:
     void Count(uint32_t db, std::string_view key, int change);
-    bool MayHave(uint16_t slot, std::string_view key) const { return counts_[PlaceOf(slot, key)] != 0; }
-    bool MayHave(uint16_t slot) const;
+    bool MayHave(uint16_t slot, std::optional<std::string_view> key) const {
+      return key.has_value() ? counts_[PlaceOf(slot, *key)].load(std::memory_order_relaxed) != 0 : MayHaveAny(slot);
+    }
 
    private:
     static constexpr size_t kPlacesASlot = 4;
     static size_t PlaceOf(uint16_t slot, std::string_view key) {
       return slot * kPlacesASlot + (key.empty() ? 0 : key.size() + static_cast<uint8_t>(key.back())) % kPlacesASlot;
     }
-    std::vector<uint8_t> counts_ = std::vector<uint8_t>(storage::kSlots * kPlacesASlot);  // saturation is permanent
+    bool MayHaveAny(uint16_t slot) const;
+
+    std::vector<std::atomic<uint8_t>> counts_ =
+        std::vector<std::atomic<uint8_t>>(storage::kSlots * kPlacesASlot);  // saturation is permanent
   };
   // The result is valid until the next call. The buffer is reused, because this runs for every change of a key.
   const std::string& NameOf(uint32_t db, std::string_view key) const;
   void MarkReady(const std::string& name);
+  // Accounts for a client that joins (1) or leaves (-1) the queue of `key`.
+  void Count(const BlockedClient& client, std::string_view key, Queue* queue, int change);
 
+  // Every write reads these, so they are apart from what a blocking pop changes.
+  Filter popped_keys_, other_keys_;
+  std::atomic<bool> had_pops_{false};
+  size_t others_ = 0, untyped_keys_ = 0;
+
+  alignas(64) std::atomic<bool> locked_{false};
+  std::atomic<size_t> key_count_{0};  // the size of queues_
   std::unordered_map<uint64_t, std::unique_ptr<BlockedClient>> clients_;
   std::unordered_map<std::string, Queue> queues_;  // by database and name
-  Filter awaited_;                                 // the keys of queues_
   std::deque<std::string> ready_;
   std::set<std::pair<int64_t, uint64_t>> retries_;  // time and client
   uint64_t arrivals_ = 0;
-  size_t untyped_ = 0;  // clients that wait for any change
   mutable std::string name_;
 };
 

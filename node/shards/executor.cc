@@ -247,7 +247,7 @@ bool Executor::AdmitsRun(ShardHost& host) {
   const ShardHost::State& state = host.shared_state();
   const Routing& routing = *state.gate.routing;
   // The last condition rules out AwaitsRoomForExpiry.
-  return EnterShard(host) && routing.topology() == home_->routing().topology() && state.slot_stats == nullptr &&
+  return EnterShard(host) && state.gate.topologies == home_->gate().topologies && state.slot_stats == nullptr &&
          !(routing.governs() && host.snapshot_running());
 }
 

@@ -68,9 +68,10 @@ void HomeShards::Reset() {
   }));
 }
 
-bool HomeShards::WithLocks(const std::function<void()>& fn) {
+bool HomeShards::WithLocks(const std::function<void()>& fn, bool waits) {
   DCHECK(!locks_->holds_any());
-  const bool locked = std::ranges::all_of(hosts_, [this](ShardHost* host) { return locks_->Lock(*host); });
+  const bool locked = waits ? std::ranges::all_of(hosts_, [this](ShardHost* host) { return locks_->Lock(*host); })
+                            : locks_->TryLockAll(hosts_) == nullptr;
   if (locked) fn();
   locks_->UnlockAll();
   loop_->FlushWakes();
@@ -93,14 +94,17 @@ void HomeShards::Distribute() {
   slot_journal_.Note(gate_, hosts_, locks_->shards().count(), frozen() || loop_->draining());
 }
 
-void HomeShards::ApplyTopology(bus::TopologyPtr topology) {
+void HomeShards::ApplyTopology(bus::TopologyPtr topology, bool refresh) {
   const std::shared_ptr<const Routing> before = gate_.routing;
   const bool owned = before->topology() != nullptr && before->topology()->me().slot_count != 0;
   if (const bool owns = topology->me().slot_count != 0; owns != owned) observer_->OnLeadership(owns);
   auto next = std::make_shared<Routing>();
   next->Apply(std::move(topology));
   gate_.routing = std::move(next);
-  ++gate_.changes;
+  if (!refresh) {
+    ++gate_.changes;
+    ++gate_.topologies;
+  }
   Distribute();
   const bus::Topology& now = *this->topology();
   for (ShardHost* host : hosts_) {

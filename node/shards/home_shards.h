@@ -54,12 +54,14 @@ class HomeShards {
   // See FreezeSlots. Null: none.
   const storage::SlotSet* frozen_slots() const { return frozen_slots_.get(); }
 
-  // Runs `fn` with the locks of all home shards. False: a script holds one of them.
-  bool WithLocks(const std::function<void()>& fn);
+  // Runs `fn` with the locks of all home shards. Returns false if a long script holds one of them or,
+  // unless the loop `waits`, if one does not become free during a spin.
+  bool WithLocks(const std::function<void()>& fn, bool waits = true);
   // Calls `fn` for each home shard with its lock, also during a script. Skips those that another loop's script holds.
   void Inspect(const std::function<void(const ShardHost&)>& fn);
 
-  void ApplyTopology(bus::TopologyPtr topology);
+  // Commands do not wait for a `refresh` (bus::IsRefreshOf) to reach their storage shard.
+  void ApplyTopology(bus::TopologyPtr topology, bool refresh = false);
   void ApplyGuard(const RoleGuard& guard);
   void ApplyStandby(const StandbyGate& standby);
   // Applies only the `stale` and `few_replicas` flags, which depend on directives, ahead of the rest. Needs no lock.

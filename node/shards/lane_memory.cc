@@ -26,6 +26,7 @@ bool LaneMemory::Admit(ShardLane& lane) {
 
 void LaneMemory::Charge(ShardLane& lane) {
   const int64_t grown = lane.growth() - growth_before_write_;
+  growth_before_write_ += grown;  // A blocked pop that the write serves is not admitted separately.
   allowance_ -= grown;
   wrote_large_value_ |= grown > static_cast<int64_t>(kMostLaneExcess);
   if (lane.unpublished_bytes() * shards_.count() * shards_.loop_count() <=
@@ -57,7 +58,8 @@ bool LaneMemory::RenewAllowance(const ShardHost& written) {
     if (after_large_write || used - limit > 2 * unseen) return false;
     const uint64_t excess = std::min(used - limit, kMostLaneExcess);
     uint64_t freed = 0;
-    // An attempt that finds only keys below the floor has renewed the surveys for the next.
+    // An attempt that finds only keys below the floor has renewed the surveys for the next. One that meets the slots
+    // of other loops takes a new sample.
     for (int attempt = 0; attempt < 3 && freed == 0; ++attempt) freed = Evict(excess + spare);
     if (freed == 0) return false;
     allowed = freed - std::min(freed, excess);

@@ -43,8 +43,8 @@ ShardFigures ShardHost::Figures() {
   figures.watched_keys = watched_.keys();
   figures.tracked_keys = s.tracked.keys();
   figures.tracked_items = s.tracked.items();
-  figures.awaited_keys = s.blocked.keys();
-  figures.awaited_for_any_change = s.blocked.KeysAwaitedForAnyChange();
+  figures.awaited_keys = blocked_.keys();
+  figures.awaited_for_any_change = blocked_.keys_awaited_for_any_change();
   return figures;
 }
 
@@ -112,7 +112,7 @@ void ShardHost::Configure(const Config& config, uint64_t version) {
 
 bool ShardHost::Publish() {
   if (!lanes_.empty()) PrepareForSharers();
-  if (const bool ready = state().blocked.any_ready(); ready != has_ready_clients()) {
+  if (const bool ready = blocked_.any_ready(); ready != has_ready_clients()) {
     ready_.store(ready, std::memory_order_relaxed);
   }
   storage::Log* const now = log();
@@ -163,7 +163,7 @@ void ShardHost::OnChange(const storage::Change& change) {
   if (s.collects_slots) [[unlikely]]
     s.collected_slots.push_back(change.slot);
   watched_.OnChange(change);
-  if (!s.blocked.empty()) s.blocked.OnChange(change);
+  if (!blocked_.empty()) blocked_.OnChange(change);
   if (s.outbox != nullptr && s.outbox->broker().trackers().count() != 0) [[unlikely]]
     Invalidate(change);
   if (s.keyspace_events != 0 && !change.key.empty()) OnKeyEvent(change.db, change.key, change.event);
@@ -196,18 +196,18 @@ void ShardHost::PrepareForSharers() {
   if (may_share != sharable()) sharable_.store(may_share, std::memory_order_relaxed);
   if (!may_share) return;
   keyspace_.used_databases();  // brings the list up to date, so that sharers only read it
-  if (const bool observed = !state().blocked.empty() || ObservesDeletions(); observed != any_observed_)
+  if (const bool observed = blocked_.any_needs_exclusive() || ObservesDeletions(); observed != any_observed_)
     any_observed_ = observed;
 }
 
 bool ShardHost::ObservesDeletions() const {
-  return shared_state().blocked.any_awaits_any_change() || keyspace_.observer() != nullptr ||
+  return blocked_.keys_awaited_for_any_change() != 0 || keyspace_.observer() != nullptr ||
          shard_->migration().running_export() != nullptr;
 }
 
 bool ShardHost::ObservesChanges() {
   const State& s = state();
-  return shard_->effect_log().has_listeners() || ObservesDeletions() || !s.blocked.empty() || watched_.keys() != 0 ||
+  return shard_->effect_log().has_listeners() || ObservesDeletions() || !blocked_.empty() || watched_.keys() != 0 ||
          s.outbox->broker().trackers().count() != 0 ||
          (s.keyspace_events != 0 && s.outbox->broker().has_subscriptions());
 }
@@ -215,7 +215,7 @@ bool ShardHost::ObservesChanges() {
 bool ShardHost::FindObserver(uint16_t slot, std::optional<std::string_view> key) const {
   const storage::KeyObserver* const indexes = keyspace_.observer();
   const storage::SlotExport* const migration = shard_->migration().running_export();
-  return shared_state().blocked.MayAwait(slot, key) || (migration != nullptr && migration->Covers(slot)) ||
+  return blocked_.MayNeedExclusive(slot, key) || (migration != nullptr && migration->Covers(slot)) ||
          (indexes != nullptr && (!key.has_value() || indexes->MayObserve(*key)));
 }
 

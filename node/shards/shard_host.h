@@ -55,7 +55,6 @@ class ShardHost final : public storage::MutationObserver {
     int64_t last_command_ms = 0;  // CLOCK_MONOTONIC
     std::unique_ptr<SlotStats> slot_stats;
     WriteHolds holds;
-    BlockedClients blocked;
     TrackedKeys tracked;
     // See MemoryLimit.
     storage::Lsn room_until_lsn = 0;
@@ -97,6 +96,11 @@ class ShardHost final : public storage::MutationObserver {
     lock_.AssertShared();
     return state_;
   }
+  // In shared mode, most of its methods need SharedLocks::LockBlockedClients.
+  BlockedClients& blocked() {
+    lock_.AssertShared();
+    return blocked_;
+  }
   // A sharer gets the counts as of the last exclusive hold, and must be between Shard::Begin and End.
   ShardFigures Figures();
   void PublishFigures();
@@ -112,8 +116,9 @@ class ShardHost final : public storage::MutationObserver {
       lanes_[loop] = std::make_unique<ShardLane>(this, shard_, slots, outbox);
     return *lanes_[loop];
   }
-  // Whether a blocked client, a search index or a migration may have to see changes to this key, or without a key, to
-  // any key of the slot. They need the exclusive lock, which even a read must take because the key may have expired.
+  // Whether a search index, a migration or a blocked command other than a pop may have to see changes to this key, or
+  // without a key, to any key of the slot. They need the exclusive lock, which even a read must take because the key
+  // may have expired.
   template <typename Name>
   bool IsObserved(uint16_t slot, const Name& key) const {
     return any_observed_ && FindObserver(slot, key);
@@ -213,7 +218,7 @@ class ShardHost final : public storage::MutationObserver {
   void Invalidate(const storage::Change& change);
   bool FindObserver(uint16_t slot, std::optional<std::string_view> key) const;
   void PrepareForSharers();
-  void OnClaimable(const storage::Change& change) override { state().blocked.OnChange(change); }
+  void OnClaimable(const storage::Change& change) override { blocked_.OnChange(change); }
   void OnLibraries(const storage::Libraries& libraries) override;
   void OnIndexDefinitions(const storage::IndexDefinitions& definitions) override;
 
@@ -239,6 +244,7 @@ class ShardHost final : public storage::MutationObserver {
   alignas(64) State state_ ABSL_GUARDED_BY(lock_);
   MemoryUse memory_;
   WatchedKeys watched_;
+  BlockedClients blocked_;
 
   mutable storage::Mutex figures_mutex_;
   ShardFigures figures_ ABSL_GUARDED_BY(figures_mutex_);

@@ -44,9 +44,11 @@ void ShardLane::Merge() {
   host_.state().last_command_ms = std::max(host_.state().last_command_ms, last_command_ms_);
 }
 
-// Keys that blocked or tracking clients care about are changed only under the exclusive lock.
+// Keys that tracking clients care about are changed only under the exclusive lock.
 void ShardLane::OnChange(const storage::Change& change) {
   host_.watched().OnChange(change);
+  if (serves_blocked_) [[unlikely]]
+    host_.blocked().OnChange(change);
   if (host_.shared_state().keyspace_events != 0 && !change.key.empty()) OnKeyEvent(change.db, change.key, change.event);
 }
 

@@ -32,6 +32,9 @@ class alignas(64) ShardLane final : private storage::MutationObserver {
   }
   void NoteCommand(int64_t mono_ms) { last_command_ms_ = mono_ms; }
 
+  // Whether the loop holds the lock of the shard's blocked clients, which then see its changes.
+  void set_serves_blocked(bool yes) { serves_blocked_ = yes; }
+
   // ---- The log
   bool has_staged() { return lane_.staged().bytes() != 0; }
   // Moves the staged records to the shard's log.
@@ -61,6 +64,7 @@ class alignas(64) ShardLane final : private storage::MutationObserver {
   const storage::HeldSlots& slots_;
   MessageOutbox& outbox_;
   Checked checked_;
+  bool serves_blocked_ = false;
   int64_t last_command_ms_ = 0;
   storage::Lsn end_ = 0;
   int64_t published_growth_ = 0;

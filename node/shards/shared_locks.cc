@@ -94,6 +94,27 @@ bool SharedLocks::SpinForSlot(ShardLock& lock, uint16_t slot) {
   return slots_.TryLock(slot);
 }
 
+bool SharedLocks::LockBlockedClients(ShardHost& host) {
+  // Serving a client takes about as long as this many commands.
+  constexpr uint32_t kHoldersCommands = 8;
+  if (blocked_lane_ != nullptr) return blocked_lane_ == lane(host);
+  BlockedClients& clients = host.blocked();
+  if (!clients.TryLock()) {
+    LockSpin spin(&loop_, &shards_, 0);
+    while (!clients.TryLock()) {
+      if (!spin.Continue(ShardLock::kNobody, kHoldersCommands, /*may_yield=*/false)) return false;
+    }
+  }
+  // Clients that could not be served earlier may need other slots. Slot statistics count a pop for its first key.
+  if (clients.any_ready() || host.shared_state().slot_stats != nullptr) {
+    clients.Unlock();
+    return false;
+  }
+  blocked_lane_ = lane(host);
+  blocked_lane_->set_serves_blocked(true);
+  return true;
+}
+
 inline void SharedLocks::NoteSuccess(const ShardLock& lock, uint32_t goal) {
   if (!locks_.waiting()) [[likely]]
     return;
@@ -119,6 +140,10 @@ void SharedLocks::ReleaseSlots() {
   DCHECK(!storage::InLane()) << "in the middle of a command";
   if (!outbox_.empty()) outbox_.Commit();
   Append();
+  if (blocked_lane_ != nullptr) [[unlikely]] {
+    blocked_lane_->set_serves_blocked(false);
+    std::exchange(blocked_lane_, nullptr)->host().blocked().Unlock();
+  }
   slots_.Release();
   written_slots_ = group_commands_ = 0;
   contested_ = false;
@@ -166,7 +191,10 @@ void SharedLocks::ClearBusy() {
   for (ShardHost* host : shards_.hosts()) host->lock().set_sharer_busy(loop_.index(), nullptr);
 }
 
-SharedLocks::Suspension::Suspension(SharedLocks* locks) : locks_(*locks), entered_(std::exchange(locks->entered_, {})) {
+SharedLocks::Suspension::Suspension(SharedLocks* locks)
+    : locks_(*locks),
+      entered_(std::exchange(locks->entered_, {})),
+      blocked_lane_(std::exchange(locks->blocked_lane_, nullptr)) {
   for (const ShardLane* lane : entered_) locks_.lanes_[lane->host().index] = nullptr;
   storage::KeyspaceLane::set_current(nullptr);
 }
@@ -174,6 +202,7 @@ SharedLocks::Suspension::Suspension(SharedLocks* locks) : locks_(*locks), entere
 SharedLocks::Suspension::~Suspension() {
   for (ShardLane* lane : entered_) locks_.lanes_[lane->host().index] = lane;
   locks_.entered_ = std::move(entered_);
+  locks_.blocked_lane_ = blocked_lane_;
   storage::KeyspaceLane::set_current(current_);
 }
 

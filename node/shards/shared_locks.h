@@ -52,6 +52,11 @@ class SharedLocks {
   // Locks slots of a shard that the loop has entered, and may reorder them. After a failure, the loop holds no slot,
   // and EventLoop::NotifyProgress follows.
   bool LockSlots(ShardHost& host, std::span<uint16_t> slots);
+  // Lets the command that has locked its slots block in a pop, or serve blocked pops, until ReleaseSlots. After a
+  // failure, the command needs the exclusive lock.
+  bool LockBlockedClients(ShardHost& host);
+  // The shard for which that has succeeded, or null.
+  ShardHost* host_of_blocked_clients() const { return blocked_lane_ != nullptr ? &blocked_lane_->host() : nullptr; }
 
   // ---- Releasing
   // Ends a command of a run. Records are appended in groups, and the slots are kept if the `same_slot_follows`.
@@ -80,6 +85,7 @@ class SharedLocks {
    private:
     SharedLocks& locks_;
     std::vector<ShardLane*> entered_;
+    ShardLane* const blocked_lane_;
     storage::KeyspaceLane* const current_ = storage::KeyspaceLane::current();
   };
 
@@ -104,9 +110,10 @@ class SharedLocks {
   storage::HeldSlots slots_;
   std::vector<ShardLane*> lanes_;  // by shard
   std::vector<ShardLane*> entered_;
-  size_t written_slots_ = 0;     // So many of the held slots belong to staged records.
-  uint32_t group_commands_ = 0;  // since the first of those records
-  bool contested_ = false;       // The loop had to wait for a slot, which others will probably want again soon.
+  ShardLane* blocked_lane_ = nullptr;  // see LockBlockedClients
+  size_t written_slots_ = 0;           // So many of the held slots belong to staged records.
+  uint32_t group_commands_ = 0;        // since the first of those records
+  bool contested_ = false;             // The loop had to wait for a slot, which others will probably want again soon.
   uint64_t periods_ = 0;
 };
 

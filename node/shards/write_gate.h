@@ -22,8 +22,10 @@ struct WriteGate {
   RoleGuard guard;
   StandbyGate standby;
   bool starting = true;  // the node is reading its data set
-  // Counts the topologies and guards that have been applied. All loops receive the same updates.
+  // Counts the topologies and guards that have been applied, except refreshes. All loops receive the same updates.
   uint64_t changes = 0;
+  // Counts only those topologies. A topology and a guard can reach two loops in different orders.
+  uint64_t topologies = 0;
 
   // Whether commands for the slot need no further check.
   bool Open(uint16_t slot) const { return Open() && routing->Plain(slot); }

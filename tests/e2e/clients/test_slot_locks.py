@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import threading
+import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -98,6 +99,26 @@ def test_a_slow_script_does_not_delay_other_slots(make_alone: MakeNode, source: 
             assert client.pipeline([("WATCH", key), ("MULTI",), ("INCR", key), ("EXEC",)])[-1] == [2]
             assert client.call("EVAL", LIMITER, 1, key, 1000) == 3
         assert not slow.readable(0)
+
+
+@pytest.mark.parametrize("slow_loop", [0, 1])
+@pytest.mark.parametrize("work", ["command", "script"])
+def test_heartbeats_and_save_points_do_not_spread_a_delay(make_node: MakeNode, work: str, slow_loop: int) -> None:
+    node = start(make_node, cluster=True, client_loops=2, save="3600 1", cluster_node_timeout=600000)
+    with placement.spread_clients(node, 2) as clients:
+        slow, other = clients[slow_loop], clients[1 - slow_loop]
+        other.socket.settimeout(TIMEOUT)
+        if work == "script":
+            begin_script(node, slow, SLOW, 3600)
+        else:
+            slow.call("MSET", "{held}a", 4000 * "ab", "{held}b", 4000 * "ba")
+            slow.pipeline([("MULTI",), *500 * [("LCS", "{held}a", "{held}b", "LEN")]])
+            slow.send("EXEC")
+        deadline = time.monotonic() + 2.2  # Both are due once a second.
+        while time.monotonic() < deadline:
+            assert set(other.pipeline([("SET", key, 1) for key in "abcdefgh"])) == {b"OK"}
+            assert not slow.readable(0.02)
+    node.kill()
 
 
 @pytest.mark.parametrize("requests", [{"GET {held}count": b"2", "MGET other {held}last": [None, b"done"],
@@ -220,6 +241,61 @@ def test_a_full_cache_rarely_locks_exclusively(make_node: MakeNode, cluster: boo
         shared, exclusive = count_locks(clients, fill("new"))
     assert int(node.info("stats")["evicted_keys"]) >= LOOPS * KEYS_PER_CLIENT
     assert 99 * exclusive <= shared
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lfu", "volatile-ttl"])
+def test_valuable_keys_are_not_evicted_in_place_of_a_busy_slot(make_alone: MakeNode, policy: str) -> None:
+    node = start(make_alone, maxmemory="8mb", maxmemory_policy=policy)
+    valuable = ["valuable%d" % number for number in range(100)]
+    value = 2000 * "x"
+    with placement.spread_clients(node, 2) as (slow, writer):
+        writer.pipeline([("SET", key, value, "EX", 99999) for key in valuable] + 20 * [("GET", k) for k in valuable])
+        writer.pipeline([("SET", "{held}%d" % number, value, "EX", 999) for number in range(5000)])
+        assert int(node.info("stats")["evicted_keys"]) > 0
+        begin_script(node, slow, SLOW, 0.3 * sanitizers.SLOWDOWN)
+        assert set(writer.pipeline([("SET", number, value, "EX", 999) for number in range(500)])) == {b"OK"}
+        assert writer.call("EXISTS", *valuable) >= 95
+
+
+@pytest.mark.parametrize("push", [[("LPUSH", "{q}b", "job")], [("GET", "{q}x"), ("LPUSH", "{q}b", "job")],
+                                  [("MULTI",), ("LPUSH", "{q}b", "job"), ("EXEC",)],
+                                  [("EVAL", "redis.call('LPUSH', KEYS[1], 'job')", 1, "{q}b")],
+                                  [("LPUSH", "{q}c", "job"), ("RENAME", "{q}c", "{q}b")]],
+                         ids=["command", "pipeline", "transaction", "script", "rename"])
+def test_blocked_pops_are_served_under_slot_locks(make_alone: MakeNode, push: Commands) -> None:
+    node = start(make_alone, appendonly="yes")
+    with placement.spread_clients(node, LOOPS) as (producer, *workers):
+        for count, worker in enumerate(workers, 1):
+            worker.send("BRPOP", "{q}a", "{q}b", "{q}a", 0)
+            poll_until(lambda: int(node.info("clients")["blocked_clients"]) == count)
+        assert node.info("clients")["total_blocking_keys"] == "2"
+        for worker in workers:
+            assert producer.pipeline([*push, ("LLEN", "{q}b")])[-1] == 0
+            assert worker.reply() == [b"{q}b", b"job"]
+    assert node.info("clients")["total_blocking_keys"] == "0"
+    assert int(node.info("stats")["exclusive_lock_commands"]) < len(workers)
+    node.kill()
+    assert node.start().call("DBSIZE") == 0
+
+
+def test_a_pop_on_several_slots_takes_one_element(make_node: MakeNode) -> None:
+    node = start(make_node, client_loops=8, enable_debug_command="yes")
+    node.call("DEBUG", "LOCK-PAUSES", 10)
+    queues, jobs = "abcd", 300
+
+    def produce(client: resp.Client, queue: str) -> None:
+        for job in range(jobs):
+            client.call("LPUSH", queue, "%s%d" % (queue, job))
+            client.pipeline(4 * [("LLEN", queue)])  # This leaves the workers time to block again.
+
+    def consume(client: resp.Client) -> list[bytes]:
+        return [client.call("BRPOP", *queues, TIMEOUT)[1] for _ in range(jobs)]
+
+    with placement.spread_clients(node, 8) as clients, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        taken = pool.map(consume, clients[4:])
+        list(pool.map(produce, clients, queues))
+        assert len({job for some in taken for job in some}) == len(queues) * jobs
+    assert node.call("DBSIZE") == 0
 
 
 def test_noeviction_refuses_writes_at_maxmemory(make_alone: MakeNode) -> None:
