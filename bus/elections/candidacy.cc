@@ -68,7 +68,7 @@ std::string Candidacy::WhyNotStand(const Node& primary) const {
 // replica-priority and id.
 uint32_t Candidacy::Rank(const Node& primary) const {
   const auto place = [](const Node& node, uint64_t offset) {
-    return std::tuple(node.has_disk_fault(kPreventsWrites | kPreventsPromotion), ~offset, node.traits.order(),
+    return std::tuple(node.has_disk_fault(kPreventsWrites | kPreventsPromotion), ~offset, node.traits->order(),
                       node.id());
   };
   const auto own_place = place(*table_->self(), copies::OffsetOf(data_->positions));
@@ -87,7 +87,7 @@ bool Candidacy::DefersToSibling(const Node& primary) {
   if (now - deferral_.first_ms >= kDeferMs) return false;
   bool preferred = false;
   for (const auto& node : table_->all()) {
-    if (!IsRival(*node, primary) || node->traits.order() >= table_->self()->traits.order()) continue;
+    if (!IsRival(*node, primary) || node->traits->order() >= table_->self()->traits->order()) continue;
     // Its offset may be outdated, so the first request only asks for it.
     gossip_->Ping(node.get(), Tell::kDigest);
     preferred |= now == deferral_.first_ms || node->offset >= copies::OffsetOf(data_->positions);
@@ -119,18 +119,17 @@ void Candidacy::Tend() {
       out_->Note(EventKind::kElection, "no longer standing for election: the primary has recovered or changed");
     }
     e = Election();
-    why_not_stand_.clear();
+    why_not_stand_ = "";
     return;
   }
   if (e.phase == Election::kNone) {
     std::string why = WhyNotStand(*primary);
-    if (why != why_not_stand_ && !why.empty()) {
+    if (why != *why_not_stand_ && !why.empty()) {
       out_->Note(EventKind::kElection,
                  absl::StrCat("not standing for election to replace ", Name(*primary), ": ", why));
     }
-    dirty_->publish |= why != why_not_stand_;
     why_not_stand_ = std::move(why);
-    if (!why_not_stand_.empty()) return;
+    if (!why_not_stand_->empty()) return;
     for (const auto& node : table_->all()) {
       if (!node->self && node->record().primary_id == primary->id() && !node->fail)
         gossip_->Ping(node.get(), Tell::kAll);
@@ -186,7 +185,6 @@ void Candidacy::Stand(Node* primary) {
   }
   ask_epoch_ = e.epoch;
   own_->ScheduleWrite();
-  dirty_->publish = true;
 }
 
 void Candidacy::AskForVotes(uint64_t epoch) {
@@ -286,7 +284,7 @@ void Candidacy::Win(uint64_t epoch, const SlotSet& claims, const Node& primary, 
       {epoch, claims, election_.asked_ms, election_.agreed, election_.confirming, /*in_sync=*/election_.agreed},
       primary, why);
   election_ = Election();
-  why_not_stand_.clear();
+  why_not_stand_ = "";
 }
 
 void Candidacy::OnEpochNotSaved(uint64_t epoch) {

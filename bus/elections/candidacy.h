@@ -61,7 +61,7 @@ class Candidacy {
   const SlotSet& claims() const { return election_.claims; }
   std::string WhyNotStand(const Node& primary) const;  // "": it may stand
   // The same, as Tend last found it for a failed primary.
-  const std::string& why_not_stand() const { return why_not_stand_; }
+  const std::string& why_not_stand() const { return *why_not_stand_; }
 
  private:
   struct Election {
@@ -109,7 +109,7 @@ class Candidacy {
   const Clock clock_;
   Outbox* out_;
   Election election_;
-  std::string why_not_stand_;
+  Tracked<std::string, Dirty::kPublish> why_not_stand_{dirty_};
   uint64_t ask_epoch_ = 0;
   struct {
     int64_t first_ms = 0, last_ms = -1;

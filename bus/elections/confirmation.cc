@@ -163,7 +163,7 @@ void Confirmer::Establish() {
     failover_.SendSettled(*node);
   }
   right_.Establish();
-  dirty_.state = dirty_.lease = true;
+  dirty_.lease = true;
 }
 
 bool Confirmer::UpdateLease() {
@@ -181,7 +181,7 @@ bool Confirmer::UpdateLease() {
                         electorate_.ReachableVoters(*self()) < electorate_.Quorum(self());
     if (electorate_.voters() <= kFewOwners || lasting >= needed || seized) Establish();
   }
-  dirty_.state |= lease_.EndHold();
+  lease_.EndHold();
   if (!self()->owner() && lease_.until_ms() == INT64_MAX && lease_.Count(rules_.LeaseTerms()) != INT64_MAX) {
     // A target without slots now needs a lease. Answers from before its import promised nothing.
     for (const auto& node : table_.all()) {

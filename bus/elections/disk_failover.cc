@@ -32,7 +32,7 @@ void DiskFailover::OnDataPlane(const DataPlaneEvent& event) {
 
 void DiskFailover::UpdateFaults() {
   const bool hangs_too = (reported_ & kLogHangs) != 0 && disk_.writing_ownership.has_value();
-  self()->disk_faults = !disk_.error.empty() || hangs_too ? reported_ | kStateFileFails : reported_;
+  table_.SetDiskFaults(self(), !disk_.error->empty() || hangs_too ? reported_ | kStateFileFails : reported_);
 }
 
 void DiskFailover::OnTick() {
@@ -56,7 +56,7 @@ bool DiskFailover::IsCandidate(const Node& node) const {
 void DiskFailover::OfferToBestReplica() {
   const Node* best = nullptr;
   for (const auto& node : table_.all()) {
-    if (!IsCandidate(*node) || node->disk_faults != 0 || node->loading || node->offset < offset_at_fault_) continue;
+    if (!IsCandidate(*node) || *node->disk_faults != 0 || node->loading || node->offset < offset_at_fault_) continue;
     if (best == nullptr || node->offset > best->offset) best = node.get();
   }
   if (best == nullptr || !failover_.Offer(*best)) return;
@@ -71,7 +71,7 @@ bool DiskFailover::MayElectWorkingReplica() const {
   const quorum::ConfigurationPtr configuration = groups_.Newest(self()->record().shard_id);
   return std::ranges::any_of(table_.all(), [&](const auto& node) {
     if (!IsCandidate(*node)) return false;
-    if (configuration == nullptr || configuration->ended) return !node->disk_faults.has_value();
+    if (configuration == nullptr || configuration->ended) return !node->disk_faults->has_value();
     return !node->has_disk_fault(kPreventsWrites | kPreventsPromotion) &&
            std::ranges::count(configuration->members, node->id(), &quorum::Member::node) != 0;
   });

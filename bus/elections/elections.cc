@@ -36,7 +36,7 @@ void Elections::Reset() {
   failover_.Reset();
   promotion_.Cancel();
   electorate_.ClearPast();
-  right_ = VotingRight();
+  right_.Reset();
 }
 
 void Elections::AdvanceFailovers() {
@@ -174,7 +174,6 @@ bool Elections::AddSlots(uint64_t request, const SlotSet& slots) {
     }
   }
   own_.Claim(slots);
-  dirty_.owners = true;
   own_.WaitDurable(request);
   return true;
 }
@@ -263,7 +262,6 @@ void Elections::TendRole() {
   }
   if (own_.record().shard_id() != primary->record().shard_id.bytes()) {
     own_.MoveToShard(primary->record().shard_id);
-    own_.ScheduleWrite();
   }
 }
 

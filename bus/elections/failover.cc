@@ -149,7 +149,7 @@ void ManualFailover::On(uint64_t request, const HandOverCommand& c) {
   if (hand_over_.request != 0) return out_->Fail(request, "ERR a failover is already in progress");
   // Any replica that can catch up loses nothing.
   const auto cost = [](const Node& n) {
-    return std::tuple(n.loading || n.traits.link_down, n.traits.order(), UINT64_MAX - n.offset);
+    return std::tuple(n.loading || n.traits->link_down, n.traits->order(), UINT64_MAX - n.offset);
   };
   Node* best = nullptr;
   for (const auto& node : table_->all()) {
@@ -229,7 +229,7 @@ void ManualFailover::OnFrozen() {
 // A replica that does not report its disk runs a release that would wait for the vote anyway.
 bool ManualFailover::MustAbstain(const Node& replica) const {
   const Node& self = *table_->self();
-  return self.has_disk_fault(kStateFileFails) && replica.disk_faults.has_value() && HasMajorityWithout(self);
+  return self.has_disk_fault(kStateFileFails) && replica.disk_faults->has_value() && HasMajorityWithout(self);
 }
 
 void ManualFailover::SendFrozen(const Node& replica) {

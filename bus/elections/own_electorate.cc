@@ -25,7 +25,7 @@ OwnElectorate::OwnElectorate(NodeTable* table, Electorate* electorate, const Lea
 
 void OwnElectorate::Tend() {
   if (electorate_->DropPast(own_->durable() == nullptr ? 0 : own_->durable()->version())) {
-    dirty_->lease = dirty_->state = true;
+    dirty_->lease = true;
     commit_->SayRecordsKept();
   }
   if (!table_->self()->owner() || promotion_->pending() || !own_->record().primary_id().empty()) return;
@@ -164,7 +164,7 @@ bool OwnElectorate::AnotherJoins(const Node& target) const {
 // An operator's word that a node is gone for ever: it votes no more, and must not be waited for. What is left needs as
 // many votes as before or one less, and never fewer than a majority of itself.
 void OwnElectorate::Remove(const NodeId& gone) {
-  dirty_->state |= electorate_->LeavePast(gone);
+  electorate_->LeavePast(gone);
   std::vector<NodeId> witnesses = own_->Witnesses();
   if (std::erase(witnesses, gone) != 0) own_->SetElectorate(own_->record().own_electorate(), witnesses);
 }

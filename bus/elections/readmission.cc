@@ -11,9 +11,9 @@ namespace skein::bus {
 
 void Readmission::Begin() {
   started_ms_ = since_ms_ = now();
-  dirty_.vote |= pending_;  // the sign of the restore may be gone at the next start
+  if (*pending_) dirty_.SaveSoon();  // the sign of the restore may be gone at the next start
   if (table_.size() == 1) pending_ = false;
-  if (!pending_) return;
+  if (!*pending_) return;
   Note(EventKind::kElection,
        "nodes.conf was restored or copied: this node does not vote until it has compared its view with other nodes");
 }
@@ -22,11 +22,11 @@ void Readmission::OnRestored() {
   // An agreement earlier in this millisecond does not count either.
   since_ms_ = now() + 1;
   next_ask_ms_ = fruitless_rounds_ = 0;
-  pending_ = dirty_.state = dirty_.lease = dirty_.check_state = true;
+  pending_ = true;
 }
 
 void Readmission::OnTick() {
-  if (!pending_) return;
+  if (!*pending_) return;
   // Every node that could rely on a forgotten promise has shown its role.
   if (CountAgreeing(since_ms_) + 1 == table_.size()) return Admit();
   const int64_t expiry_ms = PromisesExpireAt();
@@ -37,7 +37,6 @@ void Readmission::OnTick() {
   if (unheard.empty() && agreeing_ != 0) return Admit();
   constexpr int64_t kTimeToAnswerMs = 500;
   if (now() < expiry_ms + kTimeToAnswerMs) return;
-  dirty_.publish |= unheard != waiting_for_;
   waiting_for_ = std::move(unheard);
 }
 
@@ -124,9 +123,10 @@ void Readmission::AskMembers(int64_t since_ms) {
 // The write that clears the flag also saves the records that this node has learned.
 void Readmission::Admit() {
   pending_ = false;
-  waiting_for_.clear();
+  waiting_for_ = "";
   promises_.AssumeVotesUpTo(epochs_.current());
-  dirty_.vote = dirty_.lease = dirty_.check_state = dirty_.publish = dirty_.confirm_now = true;
+  dirty_.SaveSoon();
+  dirty_.confirm_now = true;
   Note(EventKind::kElection, "this node has compared its restored view with other nodes, and votes in elections again");
 }
 

@@ -32,19 +32,19 @@ class Readmission : private ReadmissionParts {
   explicit Readmission(const ReadmissionParts& parts) : ReadmissionParts(parts) {}
 
   void Load(const proto::NodeState& state) { pending_ = state.restored() || state.awaits_readmission(); }
-  void Save(proto::NodeState* state) const { state->set_awaits_readmission(pending_); }
+  void Save(proto::NodeState* state) const { state->set_awaits_readmission(*pending_); }
   // Call in the first step.
   void Begin();
   // A peer has shown that the state file was outdated.
   void OnRestored();
   void OnTick();
 
-  bool pending() const { return pending_; }
+  bool pending() const { return *pending_; }
   // Whether this node neither confirms `primary`, which may be itself, nor votes on its replacement.
-  bool Abstains(const Node& primary) const { return pending_ && HasElections(primary); }
+  bool Abstains(const Node& primary) const { return *pending_ && HasElections(primary); }
   // Names the nodes that this node must still hear from, once it has abstained for longer than a lease. Otherwise the
   // string is empty.
-  const std::string& waiting_for() const { return waiting_for_; }
+  const std::string& waiting_for() const { return *waiting_for_; }
 
  private:
   bool HasElections(const Node& primary) const;
@@ -59,13 +59,13 @@ class Readmission : private ReadmissionParts {
   void AskMembers(int64_t since_ms);
   void Admit();
 
-  bool pending_ = false;
+  Tracked<bool, Dirty::kSaveLater | Dirty::kLease | Dirty::kCheckState> pending_{&dirty_};
   int64_t started_ms_ = 0;  // of this process
   int64_t since_ms_ = 0;    // when the restore was noticed
   int64_t next_ask_ms_ = 0;
   size_t agreeing_ = 0;       // the number of members that agreed at the last tick
   int fruitless_rounds_ = 0;  // the rounds of pings since `agreeing_` last changed
-  std::string waiting_for_;
+  Tracked<std::string, Dirty::kPublish> waiting_for_{&dirty_};
 };
 
 }  // namespace skein::bus

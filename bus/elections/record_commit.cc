@@ -109,7 +109,7 @@ bool RecordCommit::RecordKept(const Node& of) {
   if (!of.record().wants_commit()) return counts && disk_->durable_ownership == disk_->ownership;
   if (counts && disk_->durable_ownership >= of.taken_at) return true;
   if (std::ranges::find(to_tell_, of.id()) == to_tell_.end()) to_tell_.push_back(of.id());
-  dirty_->vote |= disk_->writing_ownership.value_or(disk_->durable_ownership) < of.taken_at;
+  if (disk_->writing_ownership.value_or(disk_->durable_ownership) < of.taken_at) dirty_->SaveSoon();
   return false;
 }
 

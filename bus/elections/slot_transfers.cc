@@ -42,7 +42,6 @@ void SlotTransfers::On(uint64_t request, const TransferCommand& c) {
     } else {
       own_->EndTransfer(*id);
     }
-    TransfersChanged();
     return out_->Reply(request);
   }
   const auto bad = [](SlotRange r) { return r.first > r.last || r.last >= kSlots; };
@@ -101,7 +100,6 @@ std::string SlotTransfers::Expect(Transfer transfer, const Node& source) {
   }
   own_->AddTransfer(std::move(transfer));
   epochs_->Reserve();
-  TransfersChanged();
   return "";
 }
 
@@ -125,7 +123,6 @@ std::string SlotTransfers::Give(Transfer transfer, const Node& target, bool only
   transfer.epoch = own_->record().config_epoch();
   out_->Note(EventKind::kSlots, absl::StrCat(CountSlots(transfer.slots), " slots are given to ", Name(target)));
   own_->AddTransfer(std::move(transfer));
-  TransfersChanged();
   return "";
 }
 
@@ -137,7 +134,6 @@ void SlotTransfers::OnVerdict(const proto::TransferVerdict& verdict) {
   own_->AdvanceTransfer(t->id, TransferStage::kLeftOver);
   out_->Note(EventKind::kSlots,
              absl::StrCat("migration ", t->id.Hex(), " was aborted: its slots stay with their owner"));
-  TransfersChanged();
 }
 
 // If it cannot yet, it is called again: the verdict is repeated until the slots are claimed.
@@ -153,7 +149,6 @@ void SlotTransfers::Take(const Transfer& transfer, uint64_t above_epoch) {
   std::erase_if(slots_->overrides, [&](const auto& o) { return slots[o.first]; });
   out_->Note(EventKind::kSlots,
              absl::StrCat(slots.count(), " slots are taken over with epoch ", own_->record().config_epoch()));
-  TransfersChanged();
 }
 
 std::optional<SlotTransfers::CommitResult> SlotTransfers::Commit() {
@@ -172,14 +167,12 @@ void SlotTransfers::AdvanceAll(bool committed) {
   for (size_t i = own_->transfers().size(); i-- > 0;) {
     if (Advance(own_->transfers()[i], committed)) continue;
     own_->EndTransfer(own_->transfers()[i].id);
-    TransfersChanged();
   }
   if (dirty_->owners) ownership_->RebuildOwners();
   commit_->ForgetEndedTransfers();
   if (commit_->any_transfers()) SendVerdicts();
-  const bool shown =
-      committed && !own_->dirty() && table_->self()->record().config_epoch >= own_->record().reserved_epoch();
-  if (std::exchange(committed_, shown) != shown) dirty_->publish = dirty_->urgent = true;
+  committed_ = committed && !dirty_->Has(Dirty::kSaveNow) &&
+               table_->self()->record().config_epoch >= own_->record().reserved_epoch();
 }
 
 bool SlotTransfers::Advance(const Transfer& transfer, bool committed) {
@@ -189,7 +182,6 @@ bool SlotTransfers::Advance(const Transfer& transfer, bool committed) {
   // The giver has lost them; or an operator has assigned slots here whose verdict nobody is left to give.
   if (transfer.stage == TransferStage::kGiven ? claimed.none() : claimed == ToSet(transfer.slots)) {
     own_->AdvanceTransfer(transfer.id, TransferStage::kLeftOver);
-    TransfersChanged();
   }
   for (const Node* node : commit_->Transferring()) {
     // A predecessor has had the verdict.
@@ -235,14 +227,11 @@ void SlotTransfers::RevokeTo(const Node& forgotten) {
   std::erase_if(remaining,
                 [&](const Transfer& t) { return t.stage == TransferStage::kGiven && t.peer_group == group; });
   own_->ReplaceTransfers(std::move(remaining));
-  TransfersChanged();
 }
 
 void SlotTransfers::Drop() {
   committed_ = false;
   commit_->ForgetEndedTransfers();
 }
-
-void SlotTransfers::TransfersChanged() { dirty_->owners = dirty_->publish = dirty_->urgent = true; }
 
 }  // namespace skein::bus

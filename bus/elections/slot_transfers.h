@@ -54,7 +54,7 @@ class SlotTransfers {
   void Drop();
 
   // Topology::transfers_committed.
-  bool committed() const { return committed_; }
+  bool committed() const { return *committed_; }
 
  private:
   // These return the error, or "".
@@ -65,7 +65,6 @@ class SlotTransfers {
   void Take(const Transfer& transfer, uint64_t above_epoch);
   bool Advance(const Transfer& transfer, bool committed);  // false: it is over
   void SendVerdicts();
-  void TransfersChanged();
 
   const NodeTable* table_;
   const Lease* lease_;
@@ -85,7 +84,7 @@ class SlotTransfers {
   Outbox* out_;
   GoneMemory<NodeId> refused_transfers_{kMaxRefusedTransfers};
   int64_t next_verdicts_ms_ = 0;
-  bool committed_ = false;
+  Tracked<bool, Dirty::kPublishNow> committed_{dirty_};
 };
 
 }  // namespace skein::bus

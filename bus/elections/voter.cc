@@ -55,7 +55,7 @@ void Voter::OnVoteRequest(Node* from, const proto::VoteRequest& request) {
   asked.until_ms = clock_.now() + asked.valid_ms;
   gossip_->LearnRecord(request.primary(), from);
   if (dirty_->owners) ownership_->RebuildOwners();
-  if (epochs_->Observe(asked.epoch)) dirty_->state = dirty_->publish = true;
+  epochs_->Observe(asked.epoch);
   bool wait = false;
   proto::VoteRefusal why = Judge(asked, &wait);
   std::erase_if(asked_, [&](const AskedVote& a) { return a.candidate == asked.candidate; });
@@ -119,7 +119,7 @@ void Voter::GrantVote(const AskedVote& asked) {
       ToRanges(ToSet(asked.claims) | IncomingSlots(table_->Find(asked.primary)->record().transfers));
   promises_->AddVote({asked.epoch, asked.candidate, asked.primary, clock_.now() + asked.valid_ms, stake});
   unsent_votes_.emplace_back(asked.candidate, asked.epoch);
-  dirty_->vote = dirty_->lease = true;
+  dirty_->lease = true;
   Node* candidate = table_->Find(asked.candidate);
   promises_->Add(*candidate, {asked.candidate, clock_.now(), asked.epoch, stake});
   out_->Note(EventKind::kElection, absl::StrCat("vote for ", Name(*candidate), " in epoch ", asked.epoch));

@@ -69,6 +69,8 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   int64_t calm_until_ms() const override { return calm_until_ms_; }
 
  private:
+  friend class EngineAudit;
+
   int64_t now() const { return now_.mono_ms; }
   void Begin();
   void OnMessage(const MessageEvent& event);
@@ -98,23 +100,23 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   int64_t last_tick_ms_ = 0, calm_until_ms_ = 0;
 
   const Clock clock_{&now_, &options_};
-  NodeTable table_;
+  Dirty dirty_;
+  NodeTable table_{&dirty_};
   const Component base_{&table_, clock_, &out_};
   const Pace pace_{&table_, options_.small_cluster, clock_};
-  Electorate electorate_{&table_, options_.small_cluster};
+  Electorate electorate_{&table_, &dirty_, options_.small_cluster};
   FailureDetector failures_{&table_, &electorate_, &pace_, clock_, &out_};
   SeedSearch seeds_{&table_, &options_, &random_, clock_, &out_};
   Inquiries inquiries_{&table_, clock_, &out_};
-  Promises promises_{&table_, &electorate_, clock_};
-  VotingRight right_;
-  Lease lease_{&table_, &electorate_, &right_, clock_};
+  Promises promises_{&table_, &electorate_, &dirty_, clock_};
+  VotingRight right_{&dirty_};
+  Lease lease_{&table_, &electorate_, &right_, &dirty_, clock_};
 
-  OwnState own_;
+  OwnState own_{&dirty_};
   SlotMap slots_;
   DataState data_;
-  DiskState disk_;
+  DiskState disk_{&dirty_};
   ClusterStatus status_;
-  Dirty dirty_;
   Epochs epochs_{&table_, &own_, &dirty_, &options_, &stats_, &out_};
   Promotion promotion_{&table_, &promises_, &right_, &lease_, &own_, &dirty_, &epochs_, &stats_, clock_, &out_};
 
@@ -124,24 +126,24 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
 
   // Gossip.
   BootstrapGuard bootstrap_{&table_, &own_, &dirty_, clock_, &out_};
-  Pinger pinger_{{base_, random_, pace_, electorate_, data_, status_, dirty_, epochs_, *this}};
+  Pinger pinger_{{base_, random_, pace_, electorate_, data_, status_, epochs_, *this}};
   PeerLinks links_{{base_, options_, random_, stats_, pace_, electorate_, own_, disk_, dirty_, epochs_, failures_,
                     seeds_, bootstrap_, pinger_, records_, identity_, *this}};
   FailureReports reports_{{base_, stats_, failures_, pinger_}};
   RecordExchange records_{{base_, options_, random_, stats_, pace_, own_, slots_, disk_, dirty_, epochs_, links_,
                            pinger_, identity_, *this}};
-  ClusterIdentity identity_{{base_, random_, electorate_, own_, slots_, status_, dirty_, epochs_, bootstrap_, links_,
-                             records_, quorum_.admission(), *this}};
+  ClusterIdentity identity_{{base_, random_, electorate_, own_, slots_, status_, epochs_, bootstrap_, links_, records_,
+                             quorum_.admission(), *this}};
   Discovery discovery_{{base_, options_, stats_, own_, slots_, seeds_, links_, identity_}};
   SeedWatch seed_watch_{{base_, options_, own_, slots_, dirty_, seeds_, links_}, Mix(~options_.seed)};
   ServiceRelay relay_{base_};
 
   // Roles and slots.
-  Roles roles_{{base_, options_, random_, electorate_, own_, data_, dirty_, right_, promotion_, identity_, ownership_,
-                elections_}};
+  Roles roles_{
+      {base_, options_, random_, electorate_, own_, data_, right_, promotion_, identity_, ownership_, elections_}};
   SlotOwnership ownership_{
       {base_, pace_, own_, slots_, dirty_, epochs_, quorum_.groups(), identity_, roles_, elections_}};
-  KeyMigrations key_migrations_{{base_, own_, slots_, dirty_, ownership_}};
+  KeyMigrations key_migrations_{{base_, own_, slots_, ownership_}};
   SetSlotReplies set_slot_replies_{{base_, electorate_, own_, records_}};
   HeldCommands held_{{base_, own_, slots_, epochs_}};
 
@@ -175,7 +177,7 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   TopologyBuilder builder_{{base_,        options_,   pace_,   electorate_, own_,   slots_,     data_,      disk_,
                             status_,      dirty_,     epochs_, bootstrap_,  lease_, protocol_,  formation_, successors_,
                             lost_shards_, elections_, quorum_, links_,      seeds_, seed_watch_}};
-  SlotCommands slot_commands_{{base_, own_, slots_, dirty_, epochs_, quorum_.groups(), ownership_, held_, protocol_}};
+  SlotCommands slot_commands_{{base_, own_, slots_, epochs_, quorum_.groups(), ownership_, held_, protocol_}};
   EngineSettings settings_{{base_, options_, pace_, own_, dirty_, lease_, pinger_, heartbeats_}};
   NodeReset reset_{{base_, options_, random_, own_, slots_, status_, epochs_, failures_, promises_, promotion_, pinger_,
                     links_, records_, identity_, ownership_, held_, elections_, quorum_, persistence_}};

@@ -60,8 +60,6 @@ void EngineCore::Begin() {
   promises_.Begin();
   promises_.UnknownBefore(std::max(now(), lease_.held_until_ms()));
   elections_.Begin();
-  // A restart whose own record did not change need not write before it speaks.
-  if (!own_.started()) own_.ScheduleWrite();
 }
 
 void EngineCore::Step(const Event& event, Now now, Effects* effects) {
@@ -112,8 +110,7 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
       } else if (e->data_.stalled_since_ms < 0) {
         e->data_.stalled_since_ms = e->now();
       }
-      if (e->table_.self()->loading != v.loading) e->dirty_.urgent = e->dirty_.publish = true;
-      e->table_.self()->loading = v.loading;
+      e->table_.SetLoading(e->table_.self(), v.loading);
       e->pinger_.AnnounceTraits(v.traits, /*to_all=*/e->options_.unsharded);
       e->elections_.OnDataPlane(v);
       e->quorum_.OnDataPlane(v);
@@ -164,17 +161,16 @@ void EngineCore::OnTick() {
 // What follows from a step, in the order in which one causes the next.
 void EngineCore::Finish() {
   elections_.UpdateDiskFaults();
-  if (failures_.TakeChange()) dirty_.publish = dirty_.check_state = true;
   if (!heartbeat_only_) protocol_.Tend(Phase::kBeforeOwners);
   for (int i = 0; dirty_.owners && i < 4; ++i) {
     ownership_.RebuildOwners();
     protocol_.Tend(Phase::kAfterOwners);
   }
-  if (dirty_.publish) key_migrations_.FollowFailovers();
+  if (dirty_.Has(Dirty::kPublish)) key_migrations_.FollowFailovers();
   identity_.TendCluster();
   bootstrap_.Tend();
   if (!quorum_.governed()) AdvanceTransfers();
-  heartbeat_only_ &= !dirty_.publish && !dirty_.check_state;
+  heartbeat_only_ &= !dirty_.Has(Dirty::kPublish) && !dirty_.check_state;
   if (!heartbeat_only_) {
     protocol_.Tend(Phase::kRole);
     elections_.AdvanceFailovers();
@@ -259,18 +255,18 @@ void EngineCore::OnMessage(const MessageEvent& event) {
       return heartbeats_.OnPong(from, event.link, m.pong());
     case Body::kRecords:
       records_.OnRecords(from, m.records());
-      heartbeat_only_ = pace_.Many() && !dirty_.publish && !own_.dirty();  // all of them were known
+      heartbeat_only_ = pace_.Many() && !dirty_.Has(Dirty::kPublish | Dirty::kSaveNow);  // all of them were known
       return;
     case Body::kSync:
       heartbeat_only_ = pace_.Many();
       return records_.OnSync(from, m.sync());
     case Body::kSuspicions:
       reports_.OnSuspicions(from, m.suspicions());
-      heartbeat_only_ = pace_.Many() && !failures_.changed();
+      heartbeat_only_ = pace_.Many() && !dirty_.check_state;
       return;
     case Body::kFailed:
       reports_.OnFailed(from, m.failed());
-      heartbeat_only_ = pace_.Many() && !failures_.changed();
+      heartbeat_only_ = pace_.Many() && !dirty_.check_state;
       return;
     case Body::kForgotten:
       return identity_.OnForgotten(from, m.forgotten());
@@ -312,7 +308,6 @@ void EngineCore::OnRecord(const Record& record, const Node* known) {
 void EngineCore::OnRestored() {
   quorum_.OnRestored();
   elections_.readmission().OnRestored();
-  dirty_.publish = true;
 }
 
 void EngineCore::OnForgotten(const Node& node) {

@@ -24,9 +24,9 @@ void Persistence::LoadState(const proto::NodeState& state) {
     LOG_IF(WARNING, *taken != *kept) << "cluster: the name '" << absl::Utf8SafeCEscape(*taken)
                                      << "' is ignored: an older version accepted it, but no other node can read it";
   }
+  bootstrap_.Load(state);  // before OwnState::Load, which decides whether the first step writes
   own_.Load(saved, *own, state.newcomer());
   formation_.Load(state);
-  bootstrap_.Load(state);
   epochs_.Observe(std::max(state.current_epoch(), own->config_epoch));
   names_checked_ = state.names_checked();
   durable_epoch_ = state.current_epoch();
@@ -50,7 +50,9 @@ void Persistence::LoadState(const proto::NodeState& state) {
     if (!record.ok() || table_.Find((*record)->id) != nullptr) continue;
     epochs_.Observe((*record)->config_epoch);
     Node* node = table_.Add(*std::move(record));
-    if (node != nullptr && PlausibleIp(known.ip(), true)) node->seen_ip = Text(known.ip(), node->shared_record());
+    if (node != nullptr && PlausibleIp(known.ip(), true)) {
+      table_.SetSeenIp(node, Text(known.ip(), node->shared_record()), /*inbound=*/false);
+    }
   }
   quorum_.Load(state);
   for (const auto& [moves, start] :
@@ -62,8 +64,7 @@ void Persistence::LoadState(const proto::NodeState& state) {
       }
     }
   }
-  // 0.3.0 does not list them in its record.
-  if (!own_.importing().empty() && own->importing.empty()) own_.ScheduleWrite();
+  dirty_.Clear(Dirty::kAnySave & ~Dirty::kSaveNow);  // what was loaded is on disk already
 }
 
 // The self node's record is the durable one. Before there is one it shows the identity and addresses, and claims
@@ -112,42 +113,43 @@ void Persistence::RefreshSelf() {
   } else {
     table_.SetRecord(self(), Share(std::move(r)));
   }
-  dirty_.owners = dirty_.publish = dirty_.lease = true;
 }
 
 void Persistence::On(uint64_t request, NoteSharedStateCommand c) {
   const uint64_t round = own_.cluster().empty() ? 0 : c.round;  // the command may have crossed a CLUSTER RESET
-  dirty_.vote |= std::exchange(shared_state_round_, round) != round;
+  shared_state_round_ = round;
   out_.Reply(request, "OK");
 }
 
 void Persistence::OnTick() {
-  if (disk_.error.empty() && !persists_.empty() && now() - persists_.front().started_ms > kStateFileHangMs) {
+  if (disk_.error->empty() && !persists_.empty() && now() - persists_.front().started_ms > kStateFileHangMs) {
     disk_.error = absl::StrCat("a write has been running for more than ", kStateFileHangMs / 1000, " s");
-    dirty_.publish = true;
   }
   if (disk_.retry_ms != 0 && now() >= disk_.retry_ms) {
     disk_.retry_ms = 0;
     own_.ScheduleWrite();
   }
-  if (dirty_.state && persists_.empty() && now() - last_persist_ms_ >= 1000) own_.ScheduleWrite();
+  if (dirty_.Has(Dirty::kSaveLater) && persists_.empty() && now() - last_persist_ms_ >= 1000) own_.ScheduleWrite();
 }
 
 void Persistence::PersistIfDue() {
+  if (quorum_.needs_save()) dirty_.Mark(Dirty::kSaveSoon);
+  if (quorum_.wants_save()) dirty_.Mark(Dirty::kSaveLater);
   bool idle = persists_.empty() && disk_.retry_ms == 0;
   // What is written grows with the members, so many of them that join or move are written together.
   bool gathered = !pace_.Many() || now() - last_persist_ms_ >= kGatherMembersMs;
-  gathered &= dirty_.members;
+  gathered &= dirty_.Has(Dirty::kSaveMembers);
   // Resharding changes them three times for each slot, and these writes would delay the primary's on a shared disk.
-  gathered |= dirty_.migrations && now() - last_persist_ms_ >= kGatherMigrationsMs;
-  if (own_.dirty()) return PersistNow();
-  if (!idle || !(dirty_.vote || gathered)) return;
+  gathered |= dirty_.Has(Dirty::kSaveMigrations) && now() - last_persist_ms_ >= kGatherMigrationsMs;
+  if (dirty_.Has(Dirty::kSaveNow)) return PersistNow();
+  if (!idle || !(dirty_.Has(Dirty::kSaveSoon) || gathered)) return;
   // Quorum mode gets every tick, so a vote that has to wait is not forgotten.
   if (!quorum_.in_use() || vote_pace_.Admit(table_.size(), now())) PersistNow();
 }
 
 bool Persistence::Calm() const {
-  return persists_.empty() && disk_.retry_ms == 0 && !dirty_.state && !dirty_.members && !own_.dirty();
+  return persists_.empty() && disk_.retry_ms == 0 &&
+         !dirty_.Has(Dirty::kSaveNow | Dirty::kSaveMembers | Dirty::kSaveLater);
 }
 
 size_t Persistence::waiting() const {
@@ -156,24 +158,14 @@ size_t Persistence::waiting() const {
   return count;
 }
 
-void Persistence::PersistNow() {
-  quorum_.NoteGroup();
-  dirty_.members = dirty_.migrations = dirty_.state = dirty_.vote = false;
-  const SlotSet released = own_.ReleasedSinceLastWrite();
-  const bool unassigns = released.any() && (released & (slots_.Unassigned() | slots_.Of(*self()))).any();
-  const PendingPersist* newest = persists_.empty() ? nullptr : &persists_.back();
-  const proto::NodeRecord* said = newest != nullptr                     ? newest->own.get()
-                                  : promotion_.held_record() != nullptr ? promotion_.held_record()
-                                                                        : own_.durable();
-  OwnState::Write write = own_.BeginWrite(said, unassigns);
+StatePtr Persistence::Build(const proto::NodeRecord& own) const {
   auto state = std::make_shared<proto::NodeState>();
   state->set_format(1);
   state->set_unsharded(options_.unsharded);
   state->set_names_checked(names_checked_);
-  state->set_own_record(write.record->SerializeAsString());
+  state->set_own_record(own.SerializeAsString());
   state->set_current_epoch(epochs_.current());
   state->set_promoting_epoch(promotion_.epoch());
-  Elections::Unsent unsent = elections_.BeginWrite();
   right_.Save(state.get());
   lease_.Save(state.get());
   state->set_newcomer(own_.newcomer());
@@ -182,12 +174,12 @@ void Persistence::PersistNow() {
   electorate_.Save(state.get());
   promises_.Save(state.get());
   elections_.readmission().Save(state.get());
-  state->set_shared_state_round(shared_state_round_);
+  state->set_shared_state_round(*shared_state_round_);
   for (const auto& node : table_.all()) {
     if (node->self) continue;
     proto::KnownNode* known = state->add_nodes();
     known->set_record(node->record().bytes);
-    known->set_ip(node->seen_ip.str());
+    known->set_ip(node->seen_ip->str());
   }
   for (const auto& [slot, peer] : own_.migrating()) {
     auto* move = state->add_migrating();
@@ -199,8 +191,24 @@ void Persistence::PersistNow() {
     move->set_slot(slot);
     move->set_peer(peer.Bytes());
   }
+  quorum_.Save(state.get());
+  return state;
+}
+
+void Persistence::PersistNow() {
+  quorum_.NoteGroup();
+  const SlotSet released = own_.ReleasedSinceLastWrite();
+  const bool unassigns = released.any() && (released & (slots_.Unassigned() | slots_.Of(*self()))).any();
+  const PendingPersist* newest = persists_.empty() ? nullptr : &persists_.back();
+  const proto::NodeRecord* said = newest != nullptr                     ? newest->own.get()
+                                  : promotion_.held_record() != nullptr ? promotion_.held_record()
+                                                                        : own_.durable();
+  OwnState::Write write = own_.BeginWrite(said, unassigns);
+  Elections::Unsent unsent = elections_.BeginWrite();
+  StatePtr state = Build(*write.record);
+  dirty_.Clear(Dirty::kAnySave);
   uint64_t id = next_persist_++;
-  quorum_.Save(id, state.get());
+  quorum_.BeginWrite(id);
   persists_.push_back({id, std::move(write.record), std::move(write.waiting), std::move(unsent), promotion_.epoch(),
                        epochs_.current(), disk_.ownership, right_.heir(), now()});
   disk_.writing_ownership = disk_.ownership;
@@ -233,7 +241,7 @@ void Persistence::OnPersisted(uint64_t id) {
       (own_.durable() == nullptr || newest->version() > own_.durable()->version())) {
     TakeDurable(std::move(newest));
   }
-  dirty_.publish |= !std::exchange(disk_.error, {}).empty();
+  disk_.error = "";
   quorum_.OnSaved(id);
   elections_.OnSaved(unsent);
   for (Waiting& w : done) {
@@ -275,7 +283,7 @@ void Persistence::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
     dirty_.push_to_all = dirty_.confirm_now = true;
   }
   dirty_.push_to_all |= self()->record().wants_commit();
-  dirty_.urgent = true;
+  dirty_.Mark(Dirty::kUrgent);
   dirty_.push_own |= !for_replicas || dirty_.push_to_all;
   // Resharding changes the lists of migrations three times for each slot. Other nodes get them with the next change.
   for (const auto& node : table_.all()) {
@@ -298,7 +306,7 @@ void Persistence::OnPersistFailed(uint64_t id, const std::string& why) {
   if (persists_.empty()) disk_.writing_ownership.reset();
   Note(EventKind::kConfig, absl::StrCat("cluster configuration could not be saved: ", why));
   disk_.retry_ms = now() + 1000;
-  dirty_.publish |= std::exchange(disk_.error, why) != why;
+  disk_.error = why;
 }
 
 uint64_t Persistence::DecidedEpoch() const {

@@ -74,6 +74,8 @@ class Persistence : private PersistenceParts {
   void OnTick();
   // At the end of a step.
   void PersistIfDue();
+  // Returns the state that a write with this own record would save now.
+  StatePtr Build(const proto::NodeRecord& own) const;
   void OnPersisted(uint64_t id);
   void OnPersistFailed(uint64_t id, const std::string& why);
   // Makes `own` the record that other nodes see.
@@ -102,7 +104,7 @@ class Persistence : private PersistenceParts {
   std::deque<PendingPersist> persists_;
   int64_t last_persist_ms_ = 0;
   VotePace vote_pace_;
-  uint64_t shared_state_round_ = 0;
+  Tracked<uint64_t, Dirty::kSaveSoon> shared_state_round_{&dirty_};
   uint64_t promoting_on_disk_ = 0, durable_epoch_ = 0;  // as saved on disk
   bool names_checked_ = true;                           // see NodeState
 };

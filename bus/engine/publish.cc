@@ -13,7 +13,8 @@ void TopologyBuilder::OnTick() {
   // Times of pings and pongs are shown to people only, so they may be a little old; of many members nothing else is
   // looked at for their sake.
   if (now() - last_publish_ms_ >= std::max<int64_t>(1000, static_cast<int64_t>(table_.size()) * 40)) {
-    (pace_.Many() ? times_old_ : dirty_.publish) = true;
+    times_old_ |= pace_.Many();
+    if (!pace_.Many()) dirty_.Resample();
   }
 }
 
@@ -25,11 +26,12 @@ void TopologyBuilder::PublishIfDue() {
   const int64_t pause = std::min<int64_t>(500, !pace_.Many()      ? 5 + members / 4
                                                : routing_pending_ ? 2 * members
                                                                   : 4 * members);
-  auto due = [&] { return dirty_.urgent || out_.has_replies() || now() - last_publish_ms_ >= pause; };
-  publish_pending_ |= dirty_.publish;
-  if (dirty_.check_state || (publish_pending_ && due()) || (dirty_.publish && !pace_.Many())) UpdateState();
-  publish_pending_ |= dirty_.publish;
-  dirty_.publish = false;
+  auto due = [&] { return dirty_.Has(Dirty::kUrgent) || out_.has_replies() || now() - last_publish_ms_ >= pause; };
+  publish_pending_ |= dirty_.Has(Dirty::kPublish);
+  if (dirty_.check_state || (publish_pending_ && due()) || (dirty_.Has(Dirty::kPublish) && !pace_.Many()))
+    UpdateState();
+  publish_pending_ |= dirty_.Has(Dirty::kPublish);
+  dirty_.Clear(Dirty::kPublish);
   if ((publish_pending_ || times_old_) && due()) Publish();
 }
 
@@ -60,11 +62,10 @@ void TopologyBuilder::UpdateState() {
   if (bootstrap_.conflict().has_value()) why = bootstrap_.Reason();
   bool ok = why.empty();
   if (ok != status_.ok) {
-    dirty_.urgent = true;
+    dirty_.Mark(Dirty::kPublishNow);
     Note(EventKind::kState,
          ok ? std::string("cluster state changed: ok") : absl::StrCat("cluster state changed: fail: ", why));
   }
-  if (ok != status_.ok || why != why_not_ok_) dirty_.publish = true;
   status_.ok = ok;
   if (ok && own_.slots().claimed().any()) formation_.MarkServed();
   why_not_ok_ = std::move(why);
@@ -74,9 +75,9 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   TopologyNode t;
   const Record& r = node.record();
   t.identity = r.identity;
-  if (r.ip.empty() && !node.seen_ip.empty()) {
+  if (r.ip.empty() && !node.seen_ip->empty()) {
     MemberIdentity seen = *r.identity;
-    seen.ip = node.seen_ip.str();
+    seen.ip = node.seen_ip->str();
     t.SetIdentity(std::move(seen));
   }
   t.port = r.port;
@@ -98,7 +99,7 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.takes_part = MayTakePart(node);
   t.replaced_lost_shard = !r.replaced_shard.empty();
   t.link_up = node.self || node.out.state == OutLink::kBound;
-  t.cannot_save = node.self ? !disk_.error.empty() : node.has_disk_fault(kStateFileFails);
+  t.cannot_save = node.self ? !disk_.error->empty() : node.has_disk_fault(kStateFileFails);
   t.config_epoch = r.config_epoch;
   t.ping_sent_ms = node.unanswered_ms != 0 ? node.unanswered_unix_ms : 0;
   t.pong_received_ms = node.self ? 0 : clock_.unix_ms() - (now() - table_.heard_ms(node));
@@ -110,18 +111,25 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
 }
 
 void TopologyBuilder::Publish() {
-  publish_pending_ = routing_pending_ = dirty_.urgent = times_old_ = false;
+  publish_pending_ = routing_pending_ = times_old_ = false;
+  dirty_.Clear(Dirty::kUrgent);
   last_publish_ms_ = now();
+  own_.OnPublished(++version_);
+  self()->offset = copies::OffsetOf(data_.positions);
+  topology_ = Build();
+  quorum_.OnPublished(*topology_);
+  out_.Add(PublishEffect{topology_});
+}
+
+TopologyPtr TopologyBuilder::Build() const {
   auto t = std::make_shared<Topology>();
-  t->version = ++version_;
-  own_.OnPublished(version_);
+  t->version = version_;
   std::vector<NodeIndex> place(table_.places(), kNobody);
   auto add = [&](const Node& node) {
     place[node.index] = static_cast<NodeIndex>(t->nodes.size());
     t->nodes.push_back(Describe(node));
   };
   t->nodes.reserve(table_.size() + links_.handshakes().size());
-  self()->offset = copies::OffsetOf(data_.positions);
   add(*self());
   for (const auto& node : table_.all()) {
     if (!node->self) add(*node);
@@ -181,8 +189,8 @@ void TopologyBuilder::Publish() {
   }
   t->unsharded = options_.unsharded;
   t->ok = status_.ok;
-  t->why_not_ok = why_not_ok_;
-  t->state_file_error = disk_.error;
+  t->why_not_ok = *why_not_ok_;
+  t->state_file_error = *disk_.error;
   t->restore_token = quorum_.groups().token();
   if (!own_.cluster().empty()) t->cluster_id = own_.cluster().id.Hex();
   t->cluster_restored = own_.cluster_restored();
@@ -203,8 +211,7 @@ void TopologyBuilder::Publish() {
     (n.fail ? t->slots_fail : n.pfail ? t->slots_pfail : t->slots_ok) += n.slot_count;
     t->databases.Merge(n.placements);
   }
-  topology_ = std::move(t);
-  out_.Add(PublishEffect{topology_});
+  return t;
 }
 
 }  // namespace skein::bus

@@ -57,6 +57,8 @@ class TopologyBuilder : private TopologyBuilderParts {
   void OnTick();
   // At the end of a step, before its replies are sent.
   void PublishIfDue();
+  // Returns a snapshot of the present state, without publishing it.
+  TopologyPtr Build() const;
   // A change has not been published yet.
   bool pending() const { return publish_pending_; }
   const TopologyPtr& topology() const { return topology_; }
@@ -73,7 +75,7 @@ class TopologyBuilder : private TopologyBuilderParts {
   bool routing_pending_ = false;  // owners, roles or failures may have changed; new links and members can wait longer
   bool times_old_ = false;        // only the ping and pong times are outdated
   int64_t last_publish_ms_ = 0;
-  std::string why_not_ok_;
+  Tracked<std::string, Dirty::kPublish> why_not_ok_{&dirty_};
   bool lapsed_ = false;  // the lease had expired at the last UpdateState
 };
 

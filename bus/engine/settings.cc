@@ -53,7 +53,8 @@ void EngineSettings::On(uint64_t request, const SettingsCommand& c) {
   options_.quorum_timeout_ms = c.quorum_timeout_ms;
   options_.quorum = c.quorum;
   options_.allow_replica_migration = c.allow_replica_migration;
-  dirty_.check_state = dirty_.lease = dirty_.publish = true;
+  dirty_.check_state = dirty_.lease = true;
+  dirty_.Resample();
   heartbeats_.SweepSoon();
   pinger_.PingSoon();
   dirty_.confirm_now = true;

@@ -14,39 +14,38 @@ constexpr char kWipedNodeRunbook[] = "ops/runbooks/wiped-bootstrap-node.md";
 void BootstrapGuard::Load(const proto::NodeState& state) {
   until_unix_ms_ = state.bootstrap_guard_until_unix_ms();
   if (const auto caller = NodeId::FromBytes(state.bootstrap_caller())) {
-    conflict_ = BootstrapConflict{caller->Hex(), state.bootstrap_caller_address()};
+    conflict_.Edit() = BootstrapConflict{caller->Hex(), state.bootstrap_caller_address()};
   }
 }
 
 void BootstrapGuard::Save(proto::NodeState* state) const {
-  state->set_bootstrap_guard_until_unix_ms(until_unix_ms_);
-  if (!conflict_.has_value()) return;
-  state->set_bootstrap_caller(NodeId::FromHex(conflict_->caller_id)->Bytes());
-  state->set_bootstrap_caller_address(conflict_->caller_address);
+  state->set_bootstrap_guard_until_unix_ms(*until_unix_ms_);
+  if (!conflict().has_value()) return;
+  state->set_bootstrap_caller(NodeId::FromHex(conflict()->caller_id)->Bytes());
+  state->set_bootstrap_caller_address(conflict()->caller_address);
 }
 
 void BootstrapGuard::Tend() {
-  if (until_unix_ms_ == kUnset) until_unix_ms_ = clock_.unix_ms() + kBootstrapGuardMs;
-  if (until_unix_ms_ != 0 && (table_->size() > 1 || clock_.unix_ms() >= until_unix_ms_)) {
+  if (*until_unix_ms_ == kUnset) until_unix_ms_ = clock_.unix_ms() + kBootstrapGuardMs;
+  if (*until_unix_ms_ != 0 && (table_->size() > 1 || clock_.unix_ms() >= *until_unix_ms_)) {
     until_unix_ms_ = 0;
-    dirty_->state = true;
   }
-  if (!conflict_.has_value() || clock_.now() < next_warning_ms_) return;
+  if (!conflict().has_value() || clock_.now() < next_warning_ms_) return;
   next_warning_ms_ = clock_.now() + kAddressWarningMs;
   out_->Note(EventKind::kState, absl::StrCat("not serving: ", Reason()));
 }
 
 void BootstrapGuard::OnHello(const proto::Hello& hello, const std::string& remote_ip) {
   const auto expected = NodeId::FromBytes(hello.expected_id());
-  if (conflict_.has_value() || own_->cluster().empty() || !expected || *expected == table_->self()->id()) return;
-  if (until_unix_ms_ == 0 && clock_.now() < next_warning_ms_) return;
+  if (conflict().has_value() || own_->cluster().empty() || !expected || *expected == table_->self()->id()) return;
+  if (*until_unix_ms_ == 0 && clock_.now() < next_warning_ms_) return;
   const absl::StatusOr<Record> caller = ReadRecord(hello.record());
   if (!caller.ok() || caller->cluster.empty() || caller->cluster == own_->cluster()) return;
   const std::string address = absl::StrCat(caller->ip.empty() && PlausibleIp(remote_ip, false) ? remote_ip : caller->ip,
                                            ":", caller->port != 0 ? caller->port : caller->tls_port);
-  if (until_unix_ms_ != 0) {
-    conflict_ = BootstrapConflict{caller->id.Hex(), address};
-    return Changed();
+  if (*until_unix_ms_ != 0) {
+    conflict_.Edit() = BootstrapConflict{caller->id.Hex(), address};
+    return;
   }
   next_warning_ms_ = clock_.now() + kAddressWarningMs;
   out_->Note(EventKind::kAddress,
@@ -55,27 +54,20 @@ void BootstrapGuard::OnHello(const proto::Hello& hello, const std::string& remot
 }
 
 bool BootstrapGuard::Dismiss(const std::string& id) {
-  if (!conflict_.has_value() || conflict_->caller_id != id) return false;
+  if (!conflict().has_value() || conflict()->caller_id != id) return false;
   Clear();
   return true;
 }
 
 void BootstrapGuard::Clear() {
-  if (until_unix_ms_ == 0 && !conflict_.has_value()) return;
   until_unix_ms_ = 0;
-  conflict_.reset();
-  Changed();
+  if (conflict().has_value()) conflict_.Edit().reset();
 }
 
 std::string BootstrapGuard::Reason() const {
   return absl::StrCat("cluster-bootstrap has created a new cluster at the address of a member of another one (node ",
-                      conflict_->caller_address, " has called it), so this node may have lost its data directory; see ",
-                      kWipedNodeRunbook);
-}
-
-void BootstrapGuard::Changed() {
-  own_->ScheduleWrite();
-  dirty_->check_state = dirty_->publish = dirty_->urgent = true;
+                      conflict()->caller_address,
+                      " has called it), so this node may have lost its data directory; see ", kWipedNodeRunbook);
 }
 
 }  // namespace skein::bus

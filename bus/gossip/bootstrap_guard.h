@@ -24,7 +24,7 @@ namespace skein::bus {
 class BootstrapGuard {
  public:
   // The pointers must outlive this object.
-  BootstrapGuard(const NodeTable* table, OwnState* own, Dirty* dirty, Clock clock, Outbox* out)
+  BootstrapGuard(const NodeTable* table, const OwnState* own, Dirty* dirty, Clock clock, Outbox* out)
       : table_(table), own_(own), dirty_(dirty), clock_(clock), out_(out) {}
 
   // The node has taken all slots on its first start.
@@ -41,23 +41,22 @@ class BootstrapGuard {
   // Ends the guard and any conflict.
   void Clear();
 
-  const std::optional<BootstrapConflict>& conflict() const { return conflict_; }
+  const std::optional<BootstrapConflict>& conflict() const { return *conflict_; }
   // Requires a conflict.
   std::string Reason() const;
 
  private:
   static constexpr int64_t kUnset = INT64_MAX;  // the clock is unknown before the first step
 
-  void Changed();
-
   const NodeTable* table_;
-  OwnState* own_;
+  const OwnState* own_;
   Dirty* dirty_;
   const Clock clock_;
   Outbox* out_;
-  int64_t until_unix_ms_ = 0;  // 0: the guard has ended
+  Tracked<int64_t, Dirty::kSaveLater> until_unix_ms_{dirty_};  // 0: the guard has ended
   int64_t next_warning_ms_ = INT64_MIN;
-  std::optional<BootstrapConflict> conflict_;
+  Tracked<std::optional<BootstrapConflict>, Dirty::kSaveNow | Dirty::kPublishNow | Dirty::kCheckState> conflict_{
+      dirty_};
 };
 
 }  // namespace skein::bus

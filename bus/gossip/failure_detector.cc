@@ -49,8 +49,7 @@ void FailureDetector::ReviewFailure(Node* node) {
   Trouble& trouble = node->change_trouble();
   if (!ServesOthers(*node)) trouble.unheard_ms = clock_.now();
   if (table_->heard_ms(*node) - std::max(trouble.fail_ms, trouble.unheard_ms) <= clock_.timeout()) return;
-  node->fail = false;
-  changed_ = true;
+  table_->SetFailed(node, false);
   out_->Note(EventKind::kReturn, absl::StrCat("node ", Name(*node), " is reachable for other nodes: no longer failed"));
 }
 
@@ -88,7 +87,7 @@ void FailureDetector::Check(Node* node) {
 }
 
 void FailureDetector::Suspect(Node* node, const std::string& why) {
-  node->pfail = changed_ = true;
+  table_->SetSuspected(node, true);
   pace_->Stir(*node);
   out_->Note(EventKind::kSuspect, absl::StrCat("node ", Name(*node), " is possibly failing: ", why));
   Report(node, false);
@@ -108,16 +107,14 @@ void FailureDetector::Returned(Node* node) {
     for (const auto& other : table_->all()) contested |= other->record().primary_id == node->id() && !other->fail;
   }
   if (contested && clock_.now() - node->trouble().fail_ms <= 2 * clock_.timeout()) return;
-  node->fail = false;
+  table_->SetFailed(node, false);
   node->ForgetTrouble();
-  changed_ = true;
   out_->Note(EventKind::kReturn, absl::StrCat("node ", Name(*node), " is reachable again: no longer failed"));
 }
 
 void FailureDetector::Clear(Node* node) {
-  node->pfail = false;
+  table_->SetSuspected(node, false);
   node->unanswered_ms = 0;
-  changed_ = true;
   out_->Note(EventKind::kReturn, absl::StrCat("node ", Name(*node), " answers again"));
   Report(node, true);
 }
@@ -174,7 +171,8 @@ void FailureDetector::TryFail(Node* node) {
 
 void FailureDetector::Fail(Node* node, const std::string& why) {
   if (node->fail) return;
-  node->fail = node->pfail = changed_ = true;
+  table_->SetFailed(node, true);
+  table_->SetSuspected(node, true);
   pace_->Stir(*node);
   node->change_trouble().fail_ms = clock_.now();
   if (node->trouble().reports.size() > kReportsKept) node->change_trouble().reports = {};

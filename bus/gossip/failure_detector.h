@@ -59,9 +59,6 @@ class FailureDetector {
 
   // Whether this node is healthy, watches no member and has no report to send.
   bool Calm() const;
-  // Whether a member has begun or ceased to be suspected or failed since this was last asked.
-  bool TakeChange() { return std::exchange(changed_, false); }
-  bool changed() const { return changed_; }
 
  private:
   bool Silent(const Node& node) const;
@@ -80,7 +77,6 @@ class FailureDetector {
   const Pace* pace_;
   const Clock clock_;
   Outbox* out_;
-  bool changed_ = false;
   std::vector<uint16_t> watched_;  // Node::index of the members that are checked on every tick
   std::vector<NodeId> say_suspect_, say_cleared_, say_failed_;
   int64_t last_report_ms_ = INT64_MIN / 2, last_failed_ms_ = INT64_MIN / 2;

@@ -67,8 +67,6 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
   events_.OnRecord(record, node);
   epochs_.Observe(record.config_epoch);
   ++disk_.ownership;
-  dirty_.vote |= record.wants_commit() && self()->voter;
-  dirty_.owners |= record.moves_slots() || (node != nullptr && node->record().moves_slots());
   if (node == nullptr) {
     node = table_.Add(*read);
     if (node == nullptr) {
@@ -78,7 +76,6 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
     table_.heard_ms(*node) = node->direct_ms = now();
     node->last_sync_ms = now() - 1000;
     node->out.next_try_ms = now();
-    dirty_.members = dirty_.groups = true;
     // The record that makes it a voter may have arrived before its own.
     const auto names_it = [&](const auto& n) { return std::ranges::count(n->record().witnesses, node->id()) != 0; };
     dirty_.owners |= !node->record().claims.empty() || std::ranges::any_of(table_.all(), names_it);
@@ -86,38 +83,25 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: told by ", Name(*from)));
     links_.TendLink(node);
   } else {
-    if (record.elected_epoch > node->record().elected_epoch) {
-      node->elected_at = disk_.ownership;
-      dirty_.members = true;
-    }
+    if (record.elected_epoch > node->record().elected_epoch) node->elected_at = disk_.ownership;
     if (record.lease_ms > clock_.LeaseOf(*node)) {
       node->lease_raised_at = disk_.ownership;
-      dirty_.vote |= self()->voter;
-    }
-    if (record.own_electorate != node->record().own_electorate || record.witnesses != node->record().witnesses ||
-        record.primary_id != node->record().primary_id) {
-      dirty_.owners = dirty_.members = true;  // it counts on our not forgetting it
+      if (self()->voter) dirty_.SaveSoon();
     }
     if (record.ip != node->record().ip || record.bus_port != node->record().bus_port) {
-      node->no_address = false;
-      dirty_.members = true;  // where to find it after a restart
+      table_.SetNoAddress(node, false);
       node->out.next_try_ms = std::min(node->out.next_try_ms, now());
     }
     node->had_replicas |=
         !node->record().primary() && record.primary() && !record.claims.empty();  // its primary's place
     // It has nothing of its new primary's yet; its next heartbeat knows better.
-    node->loading |= node->record().primary() && !record.primary();
-    // A replica redirects clients by its primary's migrations, and must find them after a restart.
-    if ((record.migrates_keys() || node->record().migrates_keys()) && node == own_.PrimaryIn(table_)) {
-      dirty_.urgent = dirty_.migrations = true;
-    }
+    if (node->record().primary() && !record.primary()) table_.SetLoading(node, true);
     table_.SetRecord(node, *read);
   }
   identity_.AdoptRestoredMark(record);
   node->taken_at = disk_.ownership;
   if (record.imports()) node->asked_version = 0;  // see AskForCommit
   news_.push_back(node->id());
-  dirty_.state = dirty_.publish = true;
   dirty_.lease |= !pace_.Many();  // else by the tick, or when owners change
   return Taken::kNew;
 }

@@ -87,10 +87,9 @@ int64_t Heartbeats::TendNode(Node* node) {
 void Heartbeats::TakeFaults(Node* from, const proto::Heartbeat& heartbeat) {
   from->handicaps = static_cast<Handicaps>(heartbeat.handicaps());
   from->seeks_successor = heartbeat.seeks_successor();
-  const bool could_not_save = from->has_disk_fault(kStateFileFails);
-  from->disk_faults.reset();
-  if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
-  dirty_.publish |= from->has_disk_fault(kStateFileFails) != could_not_save;
+  std::optional<DiskFaults> faults;
+  if (heartbeat.has_disk_faults()) faults = static_cast<DiskFaults>(heartbeat.disk_faults());
+  table_.SetDiskFaults(from, faults);
   const FailoverCause cause = ToFailoverCause(heartbeat.stop_cause());
   from->stop_cause = cause == FailoverCause::kHandedOver ? std::nullopt : std::optional(cause);
 }
@@ -101,14 +100,10 @@ void Heartbeats::TakeStall(Node* from, uint64_t ms) {
   if (ms >= static_cast<uint64_t>(timeout()) && !from->pfail) failures_.Check(from);
 }
 
-void Heartbeats::TakeLoading(Node* from, bool loading) {
-  if (std::exchange(from->loading, loading) != loading && !from->record().primary()) dirty_.publish = true;
-}
-
 // Every node lists this replica in CLUSTER SLOTS only while it is not loading. The record comes first, because a node
 // that learns of a new replica assumes that it is loading.
 void Heartbeats::AnnounceLoading() {
-  const std::optional<bool> loading = self()->record().primary() ? std::nullopt : std::optional(self()->loading);
+  const std::optional<bool> loading = self()->record().primary() ? std::nullopt : std::optional<bool>(self()->loading);
   if (std::exchange(announced_loading_, loading) == loading || !loading.has_value()) return;
   for (const auto& node : table_.all()) {
     if (node->self || node->out.state != OutLink::kBound) continue;
@@ -119,7 +114,7 @@ void Heartbeats::AnnounceLoading() {
 
 void Heartbeats::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
   TakeStall(from, ping.stalled_ms());
-  TakeLoading(from, ping.loading());
+  table_.SetLoading(from, ping.loading());
   TakeFaults(from, ping);
   auto m = std::make_shared<proto::BusMessage>();
   proto::Heartbeat* pong = m->mutable_pong();
@@ -134,7 +129,7 @@ void Heartbeats::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
 
 void Heartbeats::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
   TakeStall(from, pong.stalled_ms());
-  TakeLoading(from, pong.loading());
+  table_.SetLoading(from, pong.loading());
   TakeFaults(from, pong);
   if (link == from->out.id) NoteAnswer(&from->out, now());
   if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) {
@@ -155,11 +150,11 @@ void Heartbeats::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
 
 void Heartbeats::OnView(Node* from, const proto::View& view, bool may_sync) {
   if (!epochs_.Plausible(view.current_epoch())) return;
-  if (epochs_.Observe(view.current_epoch())) dirty_.state = dirty_.publish = true;
+  epochs_.Observe(view.current_epoch());
   if (view.positions_size() <= static_cast<int>(kMaxPositions)) {
     from->offset = copies::OffsetOf(view.positions());
   }
-  if (from->SetTraits(ReadTraits(view), clock_.unix_ms())) dirty_.publish = true;
+  table_.SetTraits(from, ReadTraits(view), clock_.unix_ms());
   if (view.version() == from->record().version) {
     from->decided_epoch = std::max(from->decided_epoch, view.decided_epoch());
   }

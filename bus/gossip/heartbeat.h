@@ -55,7 +55,6 @@ class Heartbeats : private HeartbeatsParts {
   int64_t TendNode(Node* node);
   void TakeFaults(Node* from, const proto::Heartbeat& heartbeat);
   void TakeStall(Node* from, uint64_t ms);
-  void TakeLoading(Node* from, bool loading);
   void OnView(Node* from, const proto::View& view, bool may_sync);
   void TakeAges(Node* from, const proto::View& view);
 

@@ -38,7 +38,6 @@ void ClusterIdentity::JoinCluster(const ClusterId& cluster) {
 void ClusterIdentity::On(uint64_t request, MarkRestoredCommand /*c*/) {
   if (own_.cluster().empty()) return out_.Fail(request, "CLUSTERDOWN The cluster has not formed yet");
   own_.MarkClusterRestored();
-  dirty_.publish = dirty_.urgent = true;
   own_.WaitDurable(request);
 }
 
@@ -104,7 +103,6 @@ void ClusterIdentity::TendNewcomer() {
   for (const auto& node : table_.all()) known |= node->saved_us && !node->record().claims.empty();
   if (!known) return;
   own_.set_newcomer(false);
-  dirty_.state = true;
 }
 
 Greeting ClusterIdentity::GreetingTo(const Node& node) const {

@@ -32,7 +32,6 @@ struct ClusterIdentityParts : Component {
   OwnState& own_;
   const SlotMap& slots_;
   const ClusterStatus& status_;
-  Dirty& dirty_;
   const Epochs& epochs_;
   BootstrapGuard& bootstrap_;
   PeerLinks& links_;

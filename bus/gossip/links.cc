@@ -52,7 +52,7 @@ void PeerLinks::Close(LinkId link, const char* reason) {
 
 void PeerLinks::Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port) {
   out->id = NewLinkId();
-  out->state = OutLink::kDialing;
+  table_.SetLinkState(out, OutLink::kDialing);
   out->since_ms = now();
   outbound_[out->id] = whom;
   out_.Add(
@@ -62,7 +62,7 @@ void PeerLinks::Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port) {
 }
 
 void PeerLinks::Greet(OutLink* out, const NodeId& expected, Greeting as) {
-  out->state = OutLink::kGreeting;
+  table_.SetLinkState(out, OutLink::kGreeting);
   // In a large cluster, a peer that does not answer may be overloaded by the greetings of all others.
   out->next_try_ms = now() + std::max(kHelloRetryMs, pace_.Many() ? std::min(timeout() / 4, kMaxBackoffMs) : 0);
   auto m = std::make_shared<proto::BusMessage>();
@@ -101,7 +101,7 @@ void PeerLinks::OnLinkUp(LinkId link) {
 // After a failure the next try waits longer, with jitter so that many nodes do not come at once.
 void PeerLinks::LostOut(OutLink* out) {
   bool was_bound = out->state == OutLink::kBound;
-  out->state = OutLink::kNone;
+  table_.SetLinkState(out, OutLink::kNone);
   out->id = 0;
   int64_t wait = 0;
   if (was_bound) {
@@ -129,11 +129,10 @@ void PeerLinks::OnLinkDown(LinkId link) {
   Outbound whom = it->second;
   outbound_.erase(it);
   OutLink* out = whom.node != nullptr ? &whom.node->out : &whom.handshake->out;
-  const bool was_bound = out->state == OutLink::kBound;
   LostOut(out);
   if (Node* node = whom.node; node != nullptr) {
-    // Dials to a lost zone fail all the time, which changes nothing that a topology shows.
-    dirty_.publish |= was_bound || node->unanswered_ms == 0 || !pace_.Many();
+    // The ping time may change. A large cluster skips repeated failures, because dials to a lost zone keep failing.
+    if (node->unanswered_ms == 0 || !pace_.Many()) dirty_.Resample();
     pace_.Stir(*node);
     node->ping_sent_ms = 0;
     if (node->unanswered_ms == 0) {
@@ -192,10 +191,9 @@ void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
       // Its connection was lost unnoticed, as in a reboot. Ours may be dead too, which only sending reveals.
       if (old != 0 && table_.size() > kShortRound && node->ping_sent_ms == 0) pinger_.Ping(node, Tell::kNothing);
     }
-    if (PlausibleIp(event.remote_ip, false) && node->seen_ip.str() != event.remote_ip) {
-      node->seen_ip = Text(event.remote_ip, node->shared_record());
-      node->no_address = false;
-      dirty_.members = dirty_.publish = true;
+    if (PlausibleIp(event.remote_ip, false) && node->seen_ip->str() != event.remote_ip) {
+      table_.SetSeenIp(node, Text(event.remote_ip, node->shared_record()), /*inbound=*/true);
+      table_.SetNoAddress(node, false);
     }
     TakeGreetingRecord(node, hello.record(), knows_us);
     failures_.Heard(node);
@@ -264,14 +262,14 @@ void PeerLinks::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, con
     node = table_.Add(*std::move(record));
     if (node == nullptr) return DropHandshake(handshake, "too many nodes");
     table_.heard_ms(*node) = node->direct_ms = now();
-    node->seen_ip = handshake->out.ip;
+    table_.SetSeenIp(node, handshake->out.ip, /*inbound=*/false);
     node->last_sync_ms = now() - 1000;
     // Also to one that has introduced itself here: our answer may be lost, and then it does not know us.
     node->introduce = handshake->seed ? Greeting::kSeed : Greeting::kMeet;
     records_.AddNews(id);
     events_.OnRecord(node->record(), nullptr);
     ++disk_.ownership;  // its record is not on disk yet
-    dirty_.owners = dirty_.members = dirty_.publish = dirty_.lease = true;
+    dirty_.owners = dirty_.lease = true;
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: ", handshake->seed ? "found by a seed" : "met",
                                         " at ", handshake->ip, ":", handshake->bus_port));
   }
@@ -293,7 +291,7 @@ void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welco
     if (!node->no_address) {
       Note(EventKind::kAddress, absl::StrCat("another node, ", id.Hex(), ", answers at the address of ", Name(*node)));
     }
-    node->no_address = dirty_.publish = true;
+    table_.SetNoAddress(node, true);
     node->out.failures = std::max<uint32_t>(node->out.failures, 6);
     return Close(node->out.id, id == self()->id() ? "self" : "wrong node");
   }
@@ -301,8 +299,8 @@ void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welco
     node->out.failures = std::max<uint32_t>(node->out.failures, 6);
     return Close(node->out.id, "another cluster");
   }
-  dirty_.publish |= std::exchange(node->no_address, false);
-  node->seen_ip = node->out.ip;
+  table_.SetNoAddress(node, false);
+  table_.SetSeenIp(node, node->out.ip, /*inbound=*/false);
   TakeGreetingRecord(node, welcome.record(), welcome.known());
   failures_.Heard(node);
   Observe(node, welcome.your_ip());
@@ -310,13 +308,12 @@ void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welco
     // It lives, but has not heard of us yet, or has forgotten us: say Hello again, ever more seldom.
     node->unanswered_ms = 0;
     node->out.failures++;
-    if (node->out.failures >= kGreetingsOfNewNode) dirty_.publish |= !std::exchange(node->forgot_us, true);
+    if (node->out.failures >= kGreetingsOfNewNode) table_.SetForgotUs(node, true);
     // Often enough that its answers keep it from being suspected.
     int64_t slow = std::clamp<int64_t>(timeout() / 3, 100, kMaxBackoffMs);
     node->out.next_try_ms = now() + std::min<int64_t>(slow, kHelloRetryMs * node->out.failures);
     if (node->out.state == OutLink::kBound) {
-      node->out.state = OutLink::kGreeting;
-      dirty_.publish = true;
+      table_.SetLinkState(&node->out, OutLink::kGreeting);
       pace_.Stir(*node);
     }
     return;
@@ -325,15 +322,14 @@ void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welco
 }
 
 void PeerLinks::Bound(Node* node) {
-  node->out.state = OutLink::kBound;
+  table_.SetLinkState(&node->out, OutLink::kBound);
   node->introduce = Greeting::kNone;
-  node->forgot_us = false;
+  table_.SetForgotUs(node, false);
   node->out.since_ms = now();
   node->out.failures = 0;
   node->out.asked_ms = 0;
   node->unanswered_ms = 0;
   node->ping_sent_ms = 0;
-  dirty_.publish = true;
   pinger_.Ping(node, pinger_.TellIfSmall());
 }
 
@@ -358,8 +354,8 @@ bool PeerLinks::StartHandshake(const std::string& ip, uint16_t port, uint16_t bu
   h->seed = as == Greeting::kSeed;
   h->until_ms = now() + (h->seed ? std::clamp<int64_t>(timeout() / 2, 1000, 5000) : std::max<int64_t>(timeout(), 1000));
   h->out.next_try_ms = now();
+  if (!h->seed) dirty_.Mark(Dirty::kPublish);
   handshakes_.push_back(std::move(h));
-  dirty_.publish |= !handshakes_.back()->seed;
   if (own_.started())
     Dial(&handshakes_.back()->out, {nullptr, handshakes_.back().get()}, Text(ip, self()->shared_record()), bus_port);
   return true;
@@ -369,7 +365,7 @@ void PeerLinks::DropHandshake(Handshake* handshake, const char* reason) {
   Close(handshake->out.id, reason);
   auto it = std::find_if(handshakes_.begin(), handshakes_.end(), [&](const auto& h) { return h.get() == handshake; });
   handshakes_.erase(it);
-  dirty_.publish = true;
+  dirty_.Mark(Dirty::kPublish);
 }
 
 void PeerLinks::TendHandshakes() {
@@ -397,7 +393,7 @@ void PeerLinks::TendLink(Node* node) {
     if (dials_left_ == 0 && DialPriorityOf(*node, *self(), table_) != DialPriority::kShard) return;
     const Record& r = node->record();
     // The record's address, unless that has failed and the node was seen elsewhere.
-    bool seen = r.ip.empty() || (out.failures % 2 == 1 && !node->seen_ip.empty());
+    bool seen = r.ip.empty() || (out.failures % 2 == 1 && !node->seen_ip->empty());
     Text ip = seen ? node->seen_ip : Text(r.ip, node->shared_record());
     if (ip.empty() || (node->fail && dead_dials_left_ == 0)) return;
     if (dials_left_ > 0) --dials_left_;
@@ -448,7 +444,6 @@ void PeerLinks::DropNode(Node* node, const char* reason) {
   failures_.Remove(*node);
   electorate_.Remove(*node);
   table_.Remove(node);
-  dirty_.owners = dirty_.members = dirty_.publish = dirty_.lease = true;
 }
 
 void PeerLinks::Refuse(LinkId link, const char* why) {

@@ -103,15 +103,14 @@ void Pinger::FillFaults(const Node& to, proto::Heartbeat* heartbeat) const {
   heartbeat->set_handicaps(self()->handicaps);
   heartbeat->set_seeks_successor(self()->seeks_successor);
   if (to.record().shard_id == self()->record().shard_id || self()->has_disk_fault(kStateFileFails)) {
-    heartbeat->set_disk_faults(self()->disk_faults.value_or(0));
+    heartbeat->set_disk_faults(self()->disk_faults->value_or(0));
     if (const auto cause = self()->stop_cause) heartbeat->set_stop_cause(static_cast<uint32_t>(*cause));
   }
 }
 
 // Its group ranks it by them, and every node of an unsharded cluster reports them to Sentinel clients.
 void Pinger::AnnounceTraits(const ReplicaTraits& traits, bool to_all) {
-  if (!self()->SetTraits(traits, clock_.unix_ms())) return;
-  dirty_.publish = true;
+  if (!table_.SetTraits(self(), traits, clock_.unix_ms())) return;
   for (const auto& node : table_.all()) {
     if (!node->self && (to_all || node->record().shard_id == self()->record().shard_id))
       Ping(node.get(), Tell::kDigest);

@@ -23,7 +23,6 @@ struct PingerParts : Component {
   const Electorate& electorate_;
   const DataState& data_;
   const ClusterStatus& status_;
-  Dirty& dirty_;
   const Epochs& epochs_;
   const OwnStatus& own_status_;
 };

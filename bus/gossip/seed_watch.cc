@@ -17,7 +17,7 @@ constexpr int64_t kSightingMs = 30000;  // outlasts several failed checks, so th
 void SeedWatch::Tend() {
   if (sighting_.has_value() && (now() >= sighting_->until_ms || !IsForeign(sighting_->node, sighting_->cluster))) {
     sighting_.reset();
-    dirty_.publish = true;
+    sighted_address_ = "";
   }
   // The driver answers every lookup. Waiting for it keeps a slow resolver from building up a queue.
   if (lookup_ != 0 || (next_ms_.has_value() && now() < *next_ms_)) return;
@@ -109,9 +109,9 @@ void SeedWatch::Report(const Record& record, const std::string& link_ip) {
   if (!sighting_.has_value()) {
     Note(EventKind::kAddress, absl::StrCat("cluster-seeds connects this cluster with a second one, which includes ",
                                            address, "; see ops/runbooks/second-cluster.md"));
-    dirty_.publish = true;
   }
-  sighting_ = Sighting{record.id, record.cluster, std::move(address), now() + kSightingMs};
+  sighting_ = Sighting{record.id, record.cluster, now() + kSightingMs};
+  sighted_address_ = std::move(address);
 }
 
 }  // namespace skein::bus

@@ -48,13 +48,12 @@ class SeedWatch : private SeedWatchParts {
   void OnHello(const proto::Hello& hello, const std::string& remote_ip);
 
   // The ip:port of a node of another cluster with slots that was seen recently, or "".
-  std::string second_cluster_node() const { return sighting_.has_value() ? sighting_->address : ""; }
+  const std::string& second_cluster_node() const { return *sighted_address_; }
 
  private:
   struct Sighting {
     NodeId node;
     ClusterId cluster;
-    std::string address;
     int64_t until_ms = 0;
   };
 
@@ -80,6 +79,7 @@ class SeedWatch : private SeedWatchParts {
   // Addresses at which this cluster has answered, although no link to a member uses them.
   GoneMemory<std::string> aliases_{kMaxSeedAddresses};
   std::optional<Sighting> sighting_;
+  Tracked<std::string, Dirty::kPublish> sighted_address_{&dirty_};
 };
 
 }  // namespace skein::bus

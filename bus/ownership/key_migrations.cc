@@ -17,7 +17,6 @@ void KeyMigrations::FollowFailovers() {
   successors.merge(FindSuccessors(own_.importing()));
   if (!successors.empty()) {
     own_.RetargetMigrations(successors);
-    dirty_.urgent = true;
   }
   FinishImportsOfPredecessor();
 }

@@ -17,7 +17,6 @@ namespace skein::bus {
 struct KeyMigrationsParts : Component {
   OwnState& own_;
   const SlotMap& slots_;
-  Dirty& dirty_;
   SlotOwnership& ownership_;
 };
 

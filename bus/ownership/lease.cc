@@ -16,7 +16,7 @@ void Lease::Load(const proto::NodeState& state, int64_t duration_ms) {
 
 void Lease::Save(proto::NodeState* state) const {
   if (clock_.now() >= held_until_ms_) return;
-  state->set_hold_for(replaced_.Bytes());
+  state->set_hold_for(replaced_->Bytes());
   state->set_hold_ms(static_cast<uint32_t>(held_until_ms_ - clock_.now()));
 }
 
@@ -129,16 +129,18 @@ bool Lease::Due() {
 }
 
 void Lease::HoldAfter(const Node& primary, int64_t until_ms) {
-  replaced_ = primary.id();
+  replaced_.Edit() = primary.id();
   held_until_ms_ = until_ms;
 }
 
 bool Lease::Held() const {
   if (clock_.now() >= held_until_ms_) return false;
-  const Node* replaced = table_->Find(replaced_);
+  const Node* replaced = table_->Find(*replaced_);
   return replaced != nullptr && (!replaced->record().claims.empty() || replaced->serves_keys());
 }
 
-bool Lease::EndHold() { return clock_.now() >= held_until_ms_ && !std::exchange(replaced_, NodeId()).empty(); }
+void Lease::EndHold() {
+  if (clock_.now() >= held_until_ms_) replaced_ = NodeId();
+}
 
 }  // namespace skein::bus

@@ -11,6 +11,7 @@
 
 #include "bus/ownership/voting_right.h"
 #include "bus/state/clock.h"
+#include "bus/state/dirty.h"
 #include "bus/state/electorate.h"
 #include "bus/state/ids.h"
 #include "bus/state/table.h"
@@ -20,8 +21,8 @@ namespace skein::bus {
 class Lease {
  public:
   // The pointers must outlive this object.
-  Lease(NodeTable* table, const Electorate* electorate, const VotingRight* right, Clock clock)
-      : table_(table), electorate_(electorate), right_(right), clock_(clock) {}
+  Lease(NodeTable* table, const Electorate* electorate, const VotingRight* right, Dirty* dirty, Clock clock)
+      : table_(table), electorate_(electorate), right_(right), clock_(clock), replaced_(dirty) {}
 
   // `duration_ms` is the lease duration in this node's saved record.
   void Load(const proto::NodeState& state, int64_t duration_ms);
@@ -84,8 +85,8 @@ class Lease {
   void HoldAfter(const Node& primary, int64_t until_ms);
   int64_t held_until_ms() const { return held_until_ms_; }
   bool Held() const;
-  // Whether a hold has just ended, and need not be on disk any more.
-  bool EndHold();
+  // Forgets a hold that has expired.
+  void EndHold();
 
  private:
   // Until when at least `need` of `others` are bound by their answers.
@@ -111,7 +112,7 @@ class Lease {
   int64_t next_look_ms_ = 0;
   uint32_t wanted_ = 0;      // the minimum number of further answers that can restore the write lease
   int64_t recorded_ms_ = 0;  // at most the duration in the durable record; 0: none
-  NodeId replaced_;
+  Tracked<NodeId, Dirty::kSaveLater> replaced_;
   int64_t held_until_ms_ = 0;  // before Begin: the remaining time
 };
 

@@ -93,7 +93,7 @@ void SlotOwnership::RebuildOwners() {
   UpdateTransit();
   events_.OnOwnersChanged();
   identity_.FindCluster();
-  if (slots_.owner != before) dirty_.publish = true;
+  if (slots_.owner != before) dirty_.Mark(Dirty::kPublish);
   dirty_.lease = dirty_.check_state = dirty_.groups = true;
   if (lost.any()) {
     Note(EventKind::kSlots, absl::StrCat(lost.count(), " slots go to nodes that claim them with a higher epoch"));
@@ -190,12 +190,12 @@ void SlotOwnership::UpdateTransit() {
     if (o.target.empty()) unassigned.reset(slot);  // CLUSTER DELSLOTS
   }
   slots_.in_transit.Update(table_, unassigned, now());
-  dirty_.publish = true;
+  dirty_.Mark(Dirty::kPublish);
 }
 
 void SlotOwnership::SetOverride(uint16_t slot, const NodeId& target, int64_t ms) {
   slots_.overrides[slot] = {target, epochs_.Max(), now() + ms, now()};
-  dirty_.owners = dirty_.publish = true;
+  dirty_.Mark(Dirty::kPublish | Dirty::kOwners);
 }
 
 void SlotOwnership::ExpireOverrides() {
@@ -230,7 +230,6 @@ void SlotOwnership::OnRecord(const Node& node, const Record& record) {
 // Closes the slots here at once; they leave our record when the data plane has let go of them.
 void SlotOwnership::GiveUp(const SlotSet& slots, std::vector<Waiting> waiting) {
   own_.Release(slots, std::move(waiting));
-  dirty_.owners = dirty_.publish = dirty_.urgent = true;
 }
 
 void SlotOwnership::Take(uint16_t slot) {
@@ -249,7 +248,6 @@ void SlotOwnership::Take(uint16_t slot) {
 
 bool SlotOwnership::OnTopologyApplied(uint64_t version) {
   if (!own_.OnTopologyApplied(version)) return false;
-  dirty_.owners = true;
   if (own_.standing_down() && own_.slots().claimed().none()) roles_.StandDown();
   return true;
 }

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "bus/state/table.h"
 #include "gtest/gtest.h"
 
 namespace skein::bus {
@@ -27,7 +28,7 @@ class PrimaryWatchTest : public ::testing::Test {
   void Answer(int64_t now_ms) {
     primary_.out = OutLink();
     primary_.out.id = 1;
-    primary_.out.state = OutLink::kBound;
+    table_.SetLinkState(&primary_.out, OutLink::kBound);
     primary_.unanswered_ms = 0;
     primary_.direct_ms = now_ms;
     watch_.Observe(&primary_, now_ms);
@@ -48,6 +49,8 @@ class PrimaryWatchTest : public ::testing::Test {
   }
 
   Node primary_ = MakeNode('a');
+  Dirty dirty_;
+  NodeTable table_{&dirty_};
   PrimaryWatch watch_;
 };
 
@@ -101,7 +104,7 @@ TEST_F(PrimaryWatchTest, AStallBeginsWhenReplicationStops) {
 }
 
 TEST_F(PrimaryWatchTest, AHungDiskCountsFromTheStartOfTheWrite) {
-  primary_.disk_faults = kLogHangs;
+  table_.SetDiskFaults(&primary_, kLogHangs);
   Answer(13000);
   Answer(14000);
   EXPECT_EQ(Elect(14000), Told(kDisk, 13000 - kLogHangMs));

@@ -18,15 +18,15 @@ void Promises::Load(const proto::NodeState& state) {
   }
   for (const proto::CastVote& vote : state.votes()) {
     auto candidate = NodeId::FromBytes(vote.candidate()), primary = NodeId::FromBytes(vote.primary());
-    if (candidate && primary && votes_.size() < kMaxVotes) {
-      votes_.push_back({vote.epoch(), *candidate, *primary, 0, {}});
+    if (candidate && primary && votes_->size() < kMaxVotes) {
+      votes_.Edit().push_back({vote.epoch(), *candidate, *primary, 0, {}});
     }
   }
 }
 
 void Promises::Save(proto::NodeState* state) const {
-  state->set_last_vote_epoch(last_vote_epoch_);
-  state->set_vote_floor(vote_floor_);
+  state->set_last_vote_epoch(*last_vote_epoch_);
+  state->set_vote_floor(*vote_floor_);
   for (const auto& node : table_->all()) {
     const Promise* const promise = Binding(*node);
     if (node->self || (promise == nullptr && !node->owner())) continue;
@@ -34,7 +34,7 @@ void Promises::Save(proto::NodeState* state) const {
     saved->set_to(node->id().Bytes());
     if (promise != nullptr) saved->set_epoch(promise->epoch);
   }
-  for (const CastVote& vote : votes_) {
+  for (const CastVote& vote : *votes_) {
     proto::CastVote* cast = state->add_votes();
     cast->set_epoch(vote.epoch);
     cast->set_candidate(vote.candidate.Bytes());
@@ -47,7 +47,7 @@ void Promises::Begin() {
     promise.at_ms = clock_.now();
     if (const Node* const to = table_->Find(promise.to)) Add(*to, std::move(promise));
   }
-  for (CastVote& vote : votes_) {
+  for (const CastVote& vote : *votes_) {
     const Node* const candidate = table_->Find(vote.candidate);
     vote.until_ms = clock_.now() + 2 * (candidate != nullptr ? clock_.LeaseOf(*candidate) : clock_.timeout());
   }
@@ -88,30 +88,31 @@ int64_t Promises::ReliedOnUntil(const Node& primary) const {
 }
 
 void Promises::ForgetVotes() {
-  last_vote_epoch_ = vote_floor_ = 0;
-  votes_.clear();
+  last_vote_epoch_ = 0;
+  vote_floor_ = 0;
+  votes_.Edit().clear();
 }
 
 void Promises::AddVote(CastVote vote) {
-  last_vote_epoch_ = std::max(last_vote_epoch_, vote.epoch);
+  last_vote_epoch_ = std::max(*last_vote_epoch_, vote.epoch);
   ++rivals_version_;
   all_votes_decided_ = false;
-  votes_.push_back(std::move(vote));
-  while (votes_.size() > kMaxVotes) {
-    vote_floor_ = std::max(vote_floor_, votes_.front().epoch);
-    votes_.pop_front();
+  votes_.Edit().push_back(std::move(vote));
+  while (votes_->size() > kMaxVotes) {
+    vote_floor_ = std::max(*vote_floor_, votes_->front().epoch);
+    votes_.Edit().pop_front();
   }
 }
 
 bool Promises::VotedIn(uint64_t epoch) const {
-  return std::any_of(votes_.begin(), votes_.end(), [&](const CastVote& vote) { return vote.epoch == epoch; });
+  return std::any_of(votes_->begin(), votes_->end(), [&](const CastVote& vote) { return vote.epoch == epoch; });
 }
 
 bool Promises::VotedForAnother(const NodeId& primary, const NodeId& candidate) const {
   const Node* node = table_->Find(primary);
   // Elections before its own are over: whoever won them has lost to it.
   const uint64_t since = node != nullptr && node->record().primary() ? node->record().elected_epoch : 0;
-  return std::any_of(votes_.begin(), votes_.end(), [&](const CastVote& vote) {
+  return std::any_of(votes_->begin(), votes_->end(), [&](const CastVote& vote) {
     return vote.primary == primary && vote.candidate != candidate && vote.epoch > since &&
            clock_.now() <= vote.until_ms;
   });
@@ -137,7 +138,7 @@ const Node* Promises::Rival(const CastVote& vote, const Node& primary) const {
 // An old cluster remembers a thousand votes, which are too many to be looked at for each of many heartbeats.
 bool Promises::VotedForRival(const Node& primary) const {
   const auto look = [&] {
-    return std::any_of(votes_.begin(), votes_.end(),
+    return std::any_of(votes_->begin(), votes_->end(),
                        [&](const CastVote& vote) { return Rival(vote, primary) != nullptr; });
   };
   if (!heartbeat_) return look();
@@ -152,7 +153,7 @@ bool Promises::VotedForRival(const Node& primary) const {
 
 bool Promises::RivalMayLive(const Node& primary) const {
   if (!VotedForRival(primary)) return false;
-  for (const CastVote& vote : votes_) {
+  for (const CastVote& vote : *votes_) {
     const Node* candidate = Rival(vote, primary);
     if (candidate == nullptr) continue;
     uint32_t dead = electorate_->Decides(*table_->self(), &primary) && candidate->pfail && !primary.self ? 1 : 0;
@@ -177,7 +178,7 @@ bool Promises::HasUndecidedVote() const {
       return node->record().elected_epoch >= vote.epoch && node->record().shard_id == candidate->record().shard_id;
     });
   };
-  all_votes_decided_ = all_votes_decided_ || std::none_of(votes_.rbegin(), votes_.rend(), undecided);
+  all_votes_decided_ = all_votes_decided_ || std::none_of(votes_->rbegin(), votes_->rend(), undecided);
   return !all_votes_decided_;
 }
 

@@ -12,6 +12,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/inlined_vector.h"
 #include "bus/state/clock.h"
+#include "bus/state/dirty.h"
 #include "bus/state/electorate.h"
 #include "bus/state/ids.h"
 #include "bus/state/table.h"
@@ -25,7 +26,7 @@ namespace skein::bus {
 struct CastVote {
   uint64_t epoch;
   NodeId candidate, primary;
-  int64_t until_ms;               // the election may be won until then
+  mutable int64_t until_ms;       // the election may be won until then; not saved
   std::vector<SlotRange> claims;  // the slots that the candidate wants; empty (unknown) after a restart
 };
 
@@ -41,8 +42,13 @@ struct Promise {
 class Promises {
  public:
   // The pointers must outlive this object.
-  Promises(const NodeTable* table, const Electorate* electorate, Clock clock)
-      : table_(table), electorate_(electorate), clock_(clock) {}
+  Promises(const NodeTable* table, const Electorate* electorate, Dirty* dirty, Clock clock)
+      : table_(table),
+        electorate_(electorate),
+        clock_(clock),
+        votes_(dirty),
+        vote_floor_(dirty),
+        last_vote_epoch_(dirty) {}
 
   void Load(const proto::NodeState& state);
   void Save(proto::NodeState* state) const;
@@ -54,13 +60,13 @@ class Promises {
   void Purge();
   // Call when this node gets a new ID.
   void ForgetVotes();
-  size_t votes() const { return votes_.size(); }
+  size_t votes() const { return votes_->size(); }
 
   void AddVote(CastVote vote);
   // This node may have voted in any epoch up to this one.
-  void AssumeVotesUpTo(uint64_t epoch) { vote_floor_ = std::max(vote_floor_, epoch); }
+  void AssumeVotesUpTo(uint64_t epoch) { vote_floor_ = std::max(*vote_floor_, epoch); }
   // Whether a vote in this epoch may have been forgotten.
-  bool TooOld(uint64_t epoch) const { return epoch <= vote_floor_; }
+  bool TooOld(uint64_t epoch) const { return epoch <= *vote_floor_; }
   bool VotedIn(uint64_t epoch) const;
   // Whether this node has voted for a different candidate that may still win against `primary`.
   bool VotedForAnother(const NodeId& primary, const NodeId& candidate) const;
@@ -102,8 +108,8 @@ class Promises {
   const NodeTable* table_;
   const Electorate* electorate_;
   const Clock clock_;
-  std::deque<CastVote> votes_;  // by time
-  uint64_t vote_floor_ = 0, last_vote_epoch_ = 0;
+  Tracked<std::deque<CastVote>, Dirty::kSaveSoon> votes_;  // by time
+  Tracked<uint64_t, Dirty::kSaveSoon> vote_floor_, last_vote_epoch_;
   mutable bool all_votes_decided_ = false;  // spares HasUndecidedVote its search until the next vote
   bool heartbeat_ = false;
   // Invalidates Node::no_rival_version. It increases with every vote and every step except heartbeats, which cannot

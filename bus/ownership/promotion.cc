@@ -42,7 +42,6 @@ void Promotion::Win(const Victory& victory, const Node& primary, const std::stri
   epochs_->Observe(epoch);
   epoch_ = epoch;
   asked_epoch_ = 0;
-  dirty_->owners = dirty_->publish = true;
   out_->Add(watch_.Conclude(primary, clock_.now()));
   out_->Note(EventKind::kElection,
              absl::StrCat("takes the place of ", Name(primary), " with epoch ", epoch, ": ", why));
@@ -57,21 +56,20 @@ void Promotion::Confirm(const Node& voter) {
 }
 
 bool Promotion::HoldRecord(uint64_t epoch, std::shared_ptr<const proto::NodeRecord> record) {
-  if (epoch == 0 || epoch != epoch_) return false;
+  if (epoch == 0 || epoch != *epoch_) return false;
   held_record_ = std::move(record);
-  if (asked_epoch_ != epoch_) out_->Add(PromoteEffect{epoch_, won_.in_sync});
-  asked_epoch_ = epoch_;
+  if (asked_epoch_ != *epoch_) out_->Add(PromoteEffect{*epoch_, won_.in_sync});
+  asked_epoch_ = *epoch_;
   return true;
 }
 
 void Promotion::OnPromoted(uint64_t epoch, Announce announce) {
-  if (epoch == 0 || epoch != epoch_ || held_record_ == nullptr) {
+  if (epoch == 0 || epoch != *epoch_ || held_record_ == nullptr) {
     ++stats_->late_events;
     return;
   }
   epoch_ = asked_epoch_ = 0;
   announce(std::exchange(held_record_, nullptr));
-  dirty_->state = true;
   dirty_->push_to_all = dirty_->confirm_now = true;
   // What its predecessor has confirmed as a voter may still count.
   right_->Promoted(clock_.now());

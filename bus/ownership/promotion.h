@@ -56,8 +56,8 @@ class Promotion {
   PrimaryWatch& watch() { return watch_; }
 
   // A promotion is pending from Win until OnPromoted. At other times, epoch() is 0.
-  bool pending() const { return epoch_ != 0; }
-  uint64_t epoch() const { return epoch_; }
+  bool pending() const { return *epoch_ != 0; }
+  uint64_t epoch() const { return *epoch_; }
   const proto::NodeRecord* held_record() const { return held_record_.get(); }
 
   // A vote in won_epoch() confirms this node even if it arrives late, until ForgetVictory.
@@ -95,7 +95,7 @@ class Promotion {
   Outbox* out_;
   PrimaryWatch watch_;
   Won won_;
-  uint64_t epoch_ = 0;
+  Tracked<uint64_t, Dirty::kSaveLater> epoch_{dirty_};
   uint64_t asked_epoch_ = 0;  // the epoch for which the data plane has been asked to promote this node
   std::shared_ptr<const proto::NodeRecord> held_record_;
   uint32_t holds_unanswered_ = 0;  // requests to pause writes that the data plane has not confirmed

@@ -15,7 +15,6 @@ void Roles::On(uint64_t request, const ReplicateCommand& c, bool failover_in_pro
       return out_.Fail(request, "ERR A failover is in progress in this shard: try again when it has ended");
     }
     own_.StartShard(NodeId::Make(&random_));
-    dirty_.publish = dirty_.urgent = true;
     Note(EventKind::kRole, "primary of a new shard: CLUSTER REPLICATE NO ONE");
     return own_.WaitDurable(request);
   }
@@ -45,9 +44,8 @@ void Roles::Follow(Node* primary, const std::string& why) {
   electorate_.ClearPast();
   // Until the data plane says otherwise.
   data_.age_ms = -1;
-  self()->loading |= self()->record().primary();
+  if (self()->record().primary()) table_.SetLoading(self(), true);
   for (const auto& node : table_.all()) table_.confirmed_ms(*node) = table_.agreed_ms(*node) = 0;
-  dirty_.publish = dirty_.urgent = true;
   Note(EventKind::kRole, absl::StrCat("replica of ", Name(*primary), ": ", why));
 }
 

@@ -28,7 +28,6 @@ struct RolesParts : Component {
   Electorate& electorate_;
   OwnState& own_;
   DataState& data_;
-  Dirty& dirty_;
   VotingRight& right_;
   Promotion& promotion_;
   ClusterIdentity& identity_;

@@ -76,7 +76,6 @@ void SlotCommands::On(uint64_t request, const DelSlotsCommand& c) {
     if (slots_.owner[s] != kNobody && slots_.owner[s] != self()->index)
       ownership_.SetOverride(slot, NodeId(), kUnassignMs);
   }
-  dirty_.state = true;
   if (mine.none()) return out_.Reply(request);
   ownership_.GiveUp(mine, protocol_.DeleteSlots(request, mine));
 }
@@ -128,7 +127,6 @@ void SlotCommands::On(uint64_t request, const SetSlotCommand& c, bool freezing, 
     // A former owner that was its own electorate could not be replaced.
     if (own_.slots().claimed().none() && own_.record().witnesses().empty()) own_.SetElectorate(/*own=*/false, {});
   }
-  dirty_.publish = true;
   own_.WaitReplicated(request, c);
 }
 
@@ -150,7 +148,6 @@ void SlotCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c, bool
     return out_.Reply(request);
   }
   if (c.keys_in_slot == 0) own_.StopMigrating(c.slot);
-  dirty_.publish = true;
   if (node->self) {
     if (!imported && !mine) OutrankFormerOwner(SlotSet().set(c.slot), formed);
     ownership_.Take(c.slot);

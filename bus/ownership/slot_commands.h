@@ -16,7 +16,6 @@ namespace skein::bus {
 struct SlotCommandsParts : Component {
   OwnState& own_;
   SlotMap& slots_;
-  Dirty& dirty_;
   Epochs& epochs_;
   const Configurations& groups_;
   SlotOwnership& ownership_;

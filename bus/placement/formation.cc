@@ -101,7 +101,7 @@ Formation::Formation(const NodeTable* table, OwnState* own, const SlotMap* slots
 
 void Formation::Load(const proto::NodeState& state) {
   if (proto::Formation formation; !state.formation().empty() && formation.ParseFromString(state.formation())) {
-    state_.decided = ReadPlan(formation);
+    decided_.Edit() = ReadPlan(formation);
   }
   state_.completed = NodeId::FromBytes(state.formed_cluster()).value_or(NodeId());
 }
@@ -109,12 +109,13 @@ void Formation::Load(const proto::NodeState& state) {
 void Formation::Save(proto::NodeState* state) const {
   // This needs no write of its own: a plan only applies to a node that has since given up its slots, which is saved.
   if (!state_.completed.empty()) state->set_formed_cluster(state_.completed.Bytes());
-  if (state_.decided.empty()) return;
-  state->set_formation(ToProto(state_.decided, proto::FORMATION_DECIDED).SerializeAsString());
+  if (decided_->empty()) return;
+  state->set_formation(ToProto(*decided_, proto::FORMATION_DECIDED).SerializeAsString());
 }
 
 void Formation::Reset() {
   state_ = State();
+  if (spreading()) decided_.Edit() = {};
   places_->Reset();
 }
 
@@ -152,9 +153,8 @@ std::vector<NodeId> Formation::Formable() const {
 
 FormationWait Formation::Waiting() const {
   if (slots_->unassigned == 0 || !own_->started()) return {};
-  for (size_t at = 0; MayForm() && at < state_.decided.primaries; ++at) {
-    if (slots_->owner[state_.decided.SlotsOf(at).first] == kNobody)
-      return WaitForPrimary(*table_, state_.decided.members[at]);
+  for (size_t at = 0; MayForm() && at < decided_->primaries; ++at) {
+    if (slots_->owner[decided_->SlotsOf(at).first] == kNobody) return WaitForPrimary(*table_, decided_->members[at]);
   }
   if (slots_->unassigned != kSlots || !own_->cluster().empty()) return {};
   if (const std::vector<const Node*> with_data = NodesWithData(); !with_data.empty()) return WaitForData(with_data);
@@ -193,7 +193,7 @@ void Formation::Tend(bool may_move) {
   if (!MayForm() || clock_.now() < state_.next_look_ms) return;
   state_.next_look_ms = clock_.now() + Paced(kFormationLookMs);
   if (WasDecided(state_.agreed_to)) Decide(state_.agreed_to);
-  if (!state_.decided.empty()) {
+  if (!decided_->empty()) {
     SpreadDecision();
   } else if (membership_->Fresh() && own_->cluster().empty()) {
     Propose();
@@ -307,8 +307,7 @@ bool Formation::MayAgree(const Node& from, const FormationPlan& plan) {
 // Whether a plan that this node has agreed to was decided, though nobody has told it so: somebody belongs to its
 // cluster. Its part may have been given to another meanwhile.
 bool Formation::WasDecided(const FormationPlan& plan) const {
-  if (plan.empty() || own_->cluster().id != plan.cluster || !state_.decided.empty() || slots_->unassigned == 0)
-    return false;
+  if (plan.empty() || own_->cluster().id != plan.cluster || !decided_->empty() || slots_->unassigned == 0) return false;
   if (own_->slots().claimed().any() || !own_->record().primary_id().empty()) return false;
   const auto place = static_cast<size_t>(std::find(plan.members.begin(), plan.members.end(), table_->self()->id()) -
                                          plan.members.begin());
@@ -323,15 +322,13 @@ void Formation::Decide(const FormationPlan& plan) {
   const auto first = decided.members.begin(), last = first + static_cast<ptrdiff_t>(decided.primaries);
   const auto place = std::find(first, last, table_->self()->id());
   Reset();
-  state_.decided = decided;
+  decided_.Edit() = decided;
   if (decided.primaries > kToldAtOnce) state_.next_told = random_->Below(decided.primaries);
   if (own_->cluster().empty()) membership_->JoinCluster({decided.primaries, decided.cluster});
-  dirty_->state = true;
   if (place == last) return;
   const auto at = static_cast<size_t>(place - first);
   const SlotRange mine = decided.SlotsOf(at);
   own_->Claim(ToSet({mine}));
-  dirty_->owners = true;
   out_->Note(EventKind::kSlots, absl::StrCat("a cluster of ", decided.members.size(), " nodes has formed: slots ",
                                              mine.first, " to ", mine.last, " are this node's"));
   // Never below what it had: that may be the epoch of an election that it once won.
@@ -340,40 +337,39 @@ void Formation::Decide(const FormationPlan& plan) {
 
 void Formation::SpreadDecision() {
   State& f = state_;
-  if (slots_->unassigned == 0 || f.decided.cluster == f.completed) {
-    f.decided = {};
+  if (slots_->unassigned == 0 || decided_->cluster == f.completed) {
+    decided_.Edit() = {};
     f.missing_since_ms = 0;
-    dirty_->state = true;
     return;
   }
-  const MessagePtr message = Message(f.decided, proto::FORMATION_DECIDED);
-  NodeId* missing = nullptr;
-  for (size_t at = 0; at < f.decided.primaries; ++at) {
-    if (slots_->owner[f.decided.SlotsOf(at).first] != kNobody) continue;
-    NodeId& id = f.decided.members[at];
+  const MessagePtr message = Message(*decided_, proto::FORMATION_DECIDED);
+  const NodeId* missing = nullptr;
+  for (size_t at = 0; at < decided_->primaries; ++at) {
+    if (slots_->owner[decided_->SlotsOf(at).first] != kNobody) continue;
+    const NodeId& id = decided_->members[at];
     Node* const node = table_->Find(id);
-    const bool has_turn = (at + f.decided.primaries - f.next_told) % f.decided.primaries < kToldAtOnce;
+    const bool has_turn = (at + decided_->primaries - f.next_told) % decided_->primaries < kToldAtOnce;
     if (has_turn && node != nullptr && !node->self) out_->SendTo(*node, message);
     if (missing == nullptr && (node == nullptr || node->fail || node->pfail)) missing = &id;
   }
-  f.next_told = (f.next_told + kToldAtOnce) % f.decided.primaries;
+  f.next_told = (f.next_told + kToldAtOnce) % decided_->primaries;
   if (missing == nullptr) {
     f.missing_since_ms = 0;
   } else if (f.missing_since_ms == 0) {
     f.missing_since_ms = clock_.now();
   } else if (clock_.now() - f.missing_since_ms >= std::max<int64_t>(clock_.timeout(), kAwayMs)) {
-    Substitute(missing);
+    Substitute(*missing);
   }
 }
 
 // One of the primaries went before it had its slots: nobody has written to them. Of those who have theirs the one with
 // the least id chooses another for it.
-void Formation::Substitute(NodeId* missing) {
-  const FormationPlan& plan = state_.decided;
+void Formation::Substitute(NodeId missing) {
+  const FormationPlan& plan = *decided_;
   const auto primaries_end = plan.members.begin() + static_cast<ptrdiff_t>(plan.primaries);
   std::vector<Location> others;
   for (auto id = plan.members.begin(); id != primaries_end; ++id) {
-    if (const Node* node = table_->Find(*id); node != nullptr && *id != *missing) others.push_back(node->location());
+    if (const Node* node = table_->Find(*id); node != nullptr && *id != missing) others.push_back(node->location());
   }
   const auto cost = [&](const Node& node) { return Neighbors::Of(node.location(), others).VoterCost(plan.primaries); };
   const Node* least = nullptr;
@@ -389,21 +385,22 @@ void Formation::Substitute(NodeId* missing) {
   if (spare == nullptr && !may_be_chosen) return Abandon();
   if (spare == nullptr || least != table_->self()) return;
   out_->Note(EventKind::kConfig,
-             absl::StrCat(Name(*spare), " takes the slots of ", missing->Hex(), ", which is unreachable"));
-  std::replace(state_.decided.members.begin(), state_.decided.members.end(), spare->id(), *missing);
-  *missing = spare->id();
-  state_.next_told = static_cast<size_t>(missing - plan.members.data());
+             absl::StrCat(Name(*spare), " takes the slots of ", missing.Hex(), ", which is unreachable"));
+  std::vector<NodeId>& members = decided_.Edit().members;
+  const auto place = std::ranges::find(members, missing);
+  std::ranges::replace(members, spare->id(), missing);
+  *place = spare->id();
+  state_.next_told = static_cast<size_t>(place - members.begin());
   // If the one that is away has taken the slots unheard, what the other one holds by then counts.
-  state_.decided.epoch = epochs_->Max();
+  decided_.Edit().epoch = epochs_->Max();
   state_.missing_since_ms = 0;
-  dirty_->state = true;
 }
 
 // Nobody is left for the rest of the slots. If that is so because members of the plan are in another cluster, this node
 // belongs there, too. Nobody has written to its slots: without the others they were never served, and if they were (see
 // cluster-require-full-coverage), it stays as it is. One that has started with keys does not take part at all.
 void Formation::Abandon() {
-  const std::vector<NodeId>& members = state_.decided.members;
+  const std::vector<NodeId>& members = decided_->members;
   const bool elsewhere = std::any_of(members.begin(), members.end(),
                                      [this](const NodeId& id) { return membership_->InAnotherCluster(id); });
   if (!elsewhere || state_.served || own_->slots().closing().any()) return;

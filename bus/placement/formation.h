@@ -64,7 +64,7 @@ class Formation {
   void Publish(PlacementStatus* status) const;
 
   // A decided plan is still being sent to the others.
-  bool spreading() const { return !state_.decided.empty(); }
+  bool spreading() const { return !decided_->empty(); }
   // Whether this node has seen every slot of its cluster assigned.
   bool Completed() const { return !state_.completed.empty() && state_.completed == own_->cluster().id; }
 
@@ -78,14 +78,12 @@ class Formation {
     FormationPlan agreed_to;
     NodeId agreed_with;
     int64_t agreed_until_ms = 0;
-    // The plan that all have accepted. It is resent until every slot has an owner.
-    FormationPlan decided;
-    size_t next_told = 0;  // the position in `decided` at which SpreadDecision continues
+    size_t next_told = 0;  // the position in `decided_` at which SpreadDecision continues
     bool served = false;   // this node has served slots since then: they may have been written to
     NodeId completed;      // the cluster in which this node has seen every slot assigned: its plan is obsolete
 
     int64_t next_look_ms = 0;
-    int64_t missing_since_ms = 0;  // since when a primary of `decided` is unreachable; 0: none is
+    int64_t missing_since_ms = 0;  // since when a primary of `decided_` is unreachable; 0: none is
     int64_t explain_at_ms = 0;     // when to look next why no cluster forms; 0: not set
     std::string explained;         // the reason that was logged last
   };
@@ -103,7 +101,7 @@ class Formation {
   bool WasDecided(const FormationPlan& plan) const;
   void Decide(const FormationPlan& plan);
   void SpreadDecision();
-  void Substitute(NodeId* missing);
+  void Substitute(NodeId missing);
   void Abandon();
 
   const NodeTable* table_;
@@ -121,6 +119,8 @@ class Formation {
   const Clock clock_;
   Outbox* out_;
   State state_;
+  // The plan that all have accepted. It is resent until every slot has an owner.
+  Tracked<FormationPlan, Dirty::kSaveLater> decided_{dirty_};
 };
 
 }  // namespace skein::bus

@@ -27,7 +27,7 @@ void LostShards::Tend() {
   }
   CountReplacements();
   Assess();
-  for (const Shard& shard : lost_) {
+  for (const Shard& shard : *lost_) {
     const bool due = automatic_ && !shard.needs_command && shard.heir == parts_.table->self()->id();
     if (due && parts_.access->MayTakeSlots()) TakeOver(shard);
   }
@@ -48,14 +48,13 @@ void LostShards::Assess() {
     // The directive accepts the first risk under quorum-memory, which is the only quorum mode that allows it.
     const bool cache = automatic_ && parts_.own->record().wants_quorum();
     shard.needs_command = (Governed(*parts_.groups, shard.id) && !cache) || (heir != nullptr && !MayTakePart(*heir));
-    if (std::ranges::count(lost_, shard.id, &Shard::id) == 0) {
+    if (std::ranges::count(*lost_, shard.id, &Shard::id) == 0) {
       parts_.out->Note(EventKind::kFail,
                        absl::StrCat("the shard of ", Name(*owner), " is lost: new nodes have replaced all its nodes",
                                     kSeeLostShard));
     }
     lost.push_back(std::move(shard));
   }
-  parts_.dirty->publish |= lost != lost_;
   lost_ = std::move(lost);
 }
 
@@ -129,8 +128,7 @@ void LostShards::CountReplacements() {
     const NodeId& shard = node->record().replaced_shard;
     if (shard.empty() || replaced_.Has(shard, parts_.clock.now())) continue;
     replaced_.Add(shard, INT64_MAX);
-    ++replacements_;
-    parts_.dirty->publish = true;
+    ++replacements_.Edit();
     parts_.out->Note(EventKind::kFail, absl::StrCat("the keys of shard ", shard.Hex(), " are lost: node ", Name(*node),
                                                     " has taken over its slots"));
   }
@@ -139,14 +137,14 @@ void LostShards::CountReplacements() {
 void LostShards::On(uint64_t request, const ReplaceLostShardsCommand&) {
   Assess();
   Request waiting{request, parts_.clock.now() + kReplaceWithinMs, {}};
-  for (const Shard& shard : lost_) {
+  for (const Shard& shard : *lost_) {
     waiting.shards.push_back(shard.id);
     if (shard.obstacle.empty()) continue;
     return parts_.out->Fail(request, absl::StrCat("ERR The shard of ", Name(*parts_.table->Find(shard.primary)),
                                                   " cannot be replaced: ", shard.obstacle, kSeeLostShard));
   }
   for (const auto& node : parts_.table->all()) {
-    if (!lost_.empty() || !node->owner() || node->reachable()) continue;
+    if (!lost_->empty() || !node->owner() || node->reachable()) continue;
     return parts_.out->Fail(
         request, absl::StrCat("ERR Primary ", Name(*node), " is unreachable, but its data may come ",
                               "back. A shard is lost when new nodes have replaced all its nodes ", "for a node timeout",
@@ -158,7 +156,7 @@ void LostShards::On(uint64_t request, const ReplaceLostShardsCommand&) {
 
 void LostShards::OnMessage(const proto::ReplaceShard& message) {
   Assess();
-  for (const Shard& shard : lost_) {
+  for (const Shard& shard : *lost_) {
     if (shard.id.bytes() == message.shard_id()) TakeOver(shard);
   }
 }
@@ -175,7 +173,7 @@ void LostShards::TendRequests() {
     parts_.out->Fail(request.id, "TRYAGAIN A spare node has not taken over yet. See CLUSTER DOCTOR");
     return true;
   });
-  for (const Shard& shard : lost_) {
+  for (const Shard& shard : *lost_) {
     const auto asks = [&](const Request& request) { return std::ranges::count(request.shards, shard.id) != 0; };
     if (!shard.obstacle.empty() || std::ranges::none_of(requests_, asks)) continue;
     const Node& heir = *parts_.table->Find(shard.heir);
@@ -190,8 +188,8 @@ void LostShards::TendRequests() {
 }
 
 void LostShards::Publish(const std::vector<NodeIndex>& place, Topology* topology) const {
-  topology->lost_shards_replaced = replacements_;
-  for (const Shard& shard : lost_) {
+  topology->lost_shards_replaced = *replacements_;
+  for (const Shard& shard : *lost_) {
     const Node* const owner = parts_.table->Find(shard.primary);
     if (owner != nullptr && owner->owner()) topology->lost_shards.push_back({place[owner->index], shard.obstacle});
   }

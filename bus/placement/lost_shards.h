@@ -79,11 +79,11 @@ class LostShards {
   const Parts parts_;
   bool automatic_ = false;
   int64_t next_look_ms_ = 0;
-  std::vector<Shard> lost_;
+  Tracked<std::vector<Shard>, Dirty::kPublish> lost_{parts_.dirty};
   std::vector<Request> requests_;
   uint64_t digest_ = 0;  // of the table, when replacements were last counted
   GoneMemory<NodeId> replaced_{kMaxNodes};
-  uint64_t replacements_ = 0;
+  Tracked<uint64_t, Dirty::kPublish> replacements_{parts_.dirty};
 };
 
 }  // namespace skein::bus

@@ -57,6 +57,7 @@ bool Acceptor::Learn(const ConfigurationPtr& configuration) {
 }
 
 void Acceptor::Index(const ConfigurationPtr& newest) {
+  ++learned_;
   newest_[newest->group] = newest;
   if (newest->transfers.empty()) {
     transferring_.erase(newest->group);

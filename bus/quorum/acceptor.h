@@ -31,6 +31,8 @@ class Acceptor final : public Configurations {
     for (const NodeId& id : transferring_) visit(*Newest(id));
   }
   bool empty() const { return groups_.empty(); }
+  // Grows whenever the newest configuration of a group changes.
+  uint64_t learned() const { return learned_; }
 
   // Records that the sum of the group's commit points had reached `offset` under `configuration`. Returns whether the
   // known offset has increased.
@@ -77,7 +79,7 @@ class Acceptor final : public Configurations {
   absl::btree_map<NodeId, Group> groups_;
   absl::flat_hash_map<NodeId, ConfigurationPtr> newest_;  // as in groups_, which is too slow to search in every step
   std::set<NodeId> transferring_;
-  uint64_t changes_ = 0;
+  uint64_t changes_ = 0, learned_ = 0;
   uint64_t token_ = 0;
 };
 

@@ -146,8 +146,7 @@ std::vector<Consensus::Outgoing> Consensus::Poll() {
   }
 }
 
-void Consensus::Save(uint64_t write, proto::NodeState* state) {
-  acceptor_.Save(state);
+void Consensus::BeginWrite(uint64_t write) {
   assertions_.OnSave(write);
   save_committed_ms_ = INT64_MAX;
   if (!needs_save()) return;

@@ -55,8 +55,8 @@ class Consensus {
   bool needs_save() const { return acceptor_.changes() > (saving_.empty() ? saved_ : saving_.back().changes); }
   // Whether a committed offset has been unsaved for some time. No answer waits for that write.
   bool wants_save() const { return cluster_->now_ms() >= save_committed_ms_; }
-  // `write` identifies this write of `state`, and must increase with each call.
-  void Save(uint64_t write, proto::NodeState* state);
+  // Call when groups() is being saved. `write` identifies the write, and must increase with each call.
+  void BeginWrite(uint64_t write);
   // `write`, or a later state, is on disk.
   void OnSaved(uint64_t write);
   bool Load(const proto::NodeState& state);

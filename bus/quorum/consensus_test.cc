@@ -50,7 +50,8 @@ class Contest {
     if (what == 0) return Restart(n);
     if (what < 30 && nodes_[n]->needs_save()) {
       disks_[n].Clear();
-      nodes_[n]->Save(++writes_, &disks_[n]);
+      nodes_[n]->groups().Save(&disks_[n]);
+      nodes_[n]->BeginWrite(++writes_);
       return nodes_[n]->OnSaved(writes_);
     }
     const auto mine = [&](const auto& entry) { return entry.second.to == Id(n + 1) && random_.Below(2) == 0; };
@@ -91,7 +92,8 @@ class Voter : public testing::Test {
   Voter() { consensus_.SetSelf(Id(2)); }
   void Save(uint64_t write) {
     proto::NodeState state;
-    consensus_.Save(write, &state);
+    consensus_.groups().Save(&state);
+    consensus_.BeginWrite(write);
   }
 
   FakeCluster cluster_;

@@ -168,7 +168,6 @@ std::string QuorumCommands::Step(const TransferCommand& c, const Node* peer) {
   }
   if (c.step == TransferStep::kSwept) {
     leader->slots().Swept(leader->saved(), *id);
-    dirty_->publish = true;
     return "";
   }
   const auto bad = [](SlotRange r) { return r.first > r.last || r.last >= kSlots; };
@@ -185,7 +184,6 @@ std::string QuorumCommands::Step(const TransferCommand& c, const Node* peer) {
   if (c.step == TransferStep::kExpect) return leader->slots().Expect(leader->saved(), std::move(transfer));
   if ((slots & ~own_->slots().kept()).any()) return "TRYAGAIN the slots do not belong to this node";
   if (c.step == TransferStep::kMayGive) return leader->slots().MayGive(leader->saved(), transfer);
-  dirty_->publish = true;
   return leader->slots().Give(leader->saved(), std::move(transfer));
 }
 

@@ -22,14 +22,13 @@ class QuorumCommands {
  public:
   // The pointers must outlive this object.
   QuorumCommands(const NodeTable* table, const OwnState* own, const SlotMap* slots, const quorum::Acceptor* groups,
-                 const QuorumCensus* census, QuorumGroup* group, Dirty* dirty, Clock clock, Outbox* out)
+                 const QuorumCensus* census, QuorumGroup* group, Clock clock, Outbox* out)
       : table_(table),
         own_(own),
         slots_(slots),
         groups_(groups),
         census_(census),
         group_(group),
-        dirty_(dirty),
         clock_(clock),
         out_(out) {}
 
@@ -68,7 +67,6 @@ class QuorumCommands {
   const quorum::Acceptor* groups_;
   const QuorumCensus* census_;
   QuorumGroup* group_;
-  Dirty* dirty_;
   const Clock clock_;
   Outbox* out_;
   std::vector<SlotRequest> waiting_;

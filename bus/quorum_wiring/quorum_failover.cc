@@ -118,7 +118,7 @@ void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
     const Node* const node = table_->Find(id);
     const bool last =
         node == nullptr || node->handicaps != 0 || liveness_->ResponseOf(*node) == quorum::Response::kNone;
-    return last ? quorum::kLastInOrder : node->traits.order();
+    return last ? quorum::kLastInOrder : node->traits->order();
   });
   for (const NodeId& id : successors) {
     const Node* const node = table_->Find(id);

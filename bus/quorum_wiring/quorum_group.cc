@@ -66,7 +66,7 @@ bool QuorumGroup::governed() const {
 }
 
 quorum::Member QuorumGroup::self() const {
-  return {parts_.table->self()->id(), folder_ == 0 ? 0 : Mix(folder_ + incarnation_) | 1};
+  return {parts_.table->self()->id(), *folder_ == 0 ? 0 : Mix(*folder_ + *incarnation_) | 1};
 }
 
 void QuorumGroup::OnReport(const DataPlaneEvent& event) {
@@ -79,7 +79,7 @@ void QuorumGroup::OnReport(const DataPlaneEvent& event) {
   } else if (unheard_since_ms_ < 0) {
     unheard_since_ms_ = parts_.view->now_ms();
   }
-  if (std::exchange(folder_, report.folder) != report.folder) parts_.dirty->publish = parts_.dirty->urgent = true;
+  folder_ = report.folder;
   whole_ = report.whole;
   reported_ = true;
   check_.OnReport(report);
@@ -129,9 +129,7 @@ void QuorumGroup::CheckCopy(const quorum::Configuration& configuration, bool cut
   if (check_.verdict() == quorum::CopyCheck::Verdict::kVerified) {
     intact_.OnVerified(parts_.table->Find(configuration.primary));
   }
-  if (lost == lost_copy()) return;
-  parts_.dirty->publish = true;
-  if (lost) return;
+  if (lost || !lost_copy()) return;
   parts_.out->Note(EventKind::kQuorum,
                    "this copy has lost records, and cannot be elected until another node supplies them");
 }
@@ -155,7 +153,7 @@ void QuorumGroup::NoteGroup() {
   if (before.empty() || before == group_) return;
   // The data is about to be replaced, so it must not count as the same copy if the node ever returns.
   // The seed differs in each process, so a value that a crash has undone is not used again.
-  incarnation_ += Mix(parts_.options->seed) | 1;
+  incarnation_.Edit() += Mix(parts_.options->seed) | 1;
   candidate_.Resign();
   parts_.consensus->Withdraw();
   leader_.reset();
@@ -201,7 +199,6 @@ void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
   Encode(configuration, &encoded);
   if (encoded.SerializeAsString() == parts_.own->record().configuration().SerializeAsString()) return;
   parts_.own->SetConfiguration(std::move(encoded));
-  parts_.dirty->owners = true;  // see VoidClaims
   parts_.epochs->Observe(configuration.epoch);
   parts_.out->Note(EventKind::kQuorum,
                    absl::StrCat("configuration ", configuration.version.number, ": ", Summary(configuration)));
@@ -234,14 +231,14 @@ void QuorumGroup::TakeSlots(const quorum::Configuration& configuration) {
   OwnState& own = *parts_.own;
   if (Transfers transfers = ToRecordTransfers(configuration.transfers); transfers != own.transfers()) {
     own.ReplaceTransfers(std::move(transfers));
-    parts_.dirty->owners = parts_.dirty->push_to_all = true;
+    parts_.dirty->push_to_all = true;
   }
   if (configuration.epoch > own.record().config_epoch())
     parts_.epochs->Set(configuration.epoch, "chosen by the voters");
   const SlotSet before = std::exchange(slots_, ToSet(configuration.slots));
   if (slots_ == before) return;
   own.Claim(slots_ & ~before);
-  parts_.dirty->owners = parts_.dirty->push_to_all = true;
+  parts_.dirty->push_to_all = true;
   if (const SlotSet gone = own.slots().kept() & ~slots_; gone.any()) parts_.membership->GiveUp(gone, {});
 }
 
@@ -309,7 +306,7 @@ void QuorumGroup::Propose(bool end) {
 bool QuorumGroup::AwaitsBusyVoters() const {
   if (parts_.table->size() <= kNodesWithFewDecisions || leader_.has_value() || !governed() || lost_copy()) return false;
   const quorum::ConfigurationPtr configuration = newest();
-  if (configuration->primary != self().node || parts_.table->self()->disk_faults.value_or(0) != 0) return false;
+  if (configuration->primary != self().node || parts_.table->self()->disk_faults->value_or(0) != 0) return false;
   if (parts_.view->HandicapsOf(self().node) != 0) return false;
   // A busy voter may not have completed its handshake yet, or may be a waiting primary itself.
   const auto runs = [&](const NodeId& id) {

@@ -52,7 +52,7 @@ class QuorumGroup {
         check_(parts.view, &parts.consensus->groups()) {}
 
   void Load(const proto::NodeState& state) { incarnation_ = state.incarnation(); }
-  void Save(proto::NodeState* state) const { state->set_incarnation(incarnation_); }
+  void Save(proto::NodeState* state) const { state->set_incarnation(*incarnation_); }
   void OnReport(const DataPlaneEvent& event);
   // A query is answered with the next report, so that the answer is not older than the sender's process.
   void OnQuery(const Node& from);
@@ -72,7 +72,7 @@ class QuorumGroup {
   bool governed() const;
   quorum::Member self() const;
   // The data has an ID, and can be served.
-  bool has_copy() const { return folder_ != 0 && whole_; }
+  bool has_copy() const { return *folder_ != 0 && whole_; }
   // The data plane has reported data that is not a member of the newest configuration, or that has lost records which
   // no running node can supply.
   bool lost_copy() const;
@@ -121,7 +121,8 @@ class QuorumGroup {
   SlotSet slots_;  // of the newest configuration of `promoted_term_`
   // The own epoch and SlotMap::rebuilds when MinEpoch last found no collision.
   std::pair<uint64_t, uint64_t> without_collision_;
-  uint64_t folder_ = 0, incarnation_ = 0;
+  Tracked<uint64_t, Dirty::kPublishNow> folder_{parts_.dirty};
+  Tracked<uint64_t, Dirty::kSaveLater> incarnation_{parts_.dirty};
   bool whole_ = false, reported_ = false;
   bool flows_silent_ = false;  // the flows from the primary are silent, although this replica is healthy
   // Since when this replica, although healthy, has been waiting for the first data from its primary.

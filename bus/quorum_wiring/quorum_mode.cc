@@ -31,8 +31,7 @@ QuorumMode::QuorumMode(const Parts& parts)
               parts.membership, parts.options, &view_, &liveness_, &consensus_, parts.random, parts.out}),
       failover_(parts.table, parts.own, parts.slots, parts.epochs, &group_, &liveness_, parts.random, parts.clock,
                 parts.out),
-      commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.dirty, parts.clock,
-                parts.out),
+      commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.clock, parts.out),
       read_probes_(parts.table, &group_, parts.clock, parts.out),
       reachability_(parts.table, &liveness_, parts.clock, parts.out),
       fitness_({parts.table, &group_, &consensus_, &reachability_, &liveness_, parts.clock, parts.out}),
@@ -53,7 +52,8 @@ void QuorumMode::Load(const proto::NodeState& state) {
 }
 
 void QuorumMode::OnRestored() {
-  if (!std::exchange(restored_, true)) consensus_.OnRestored();
+  if (!*restored_) consensus_.OnRestored();
+  restored_ = true;
 }
 
 bool QuorumMode::AnnounceToken() {
@@ -62,9 +62,9 @@ bool QuorumMode::AnnounceToken() {
   return true;
 }
 
-void QuorumMode::Save(uint64_t write, proto::NodeState* state) {
+void QuorumMode::Save(proto::NodeState* state) const {
   group_.Save(state);
-  consensus_.Save(write, state);
+  groups().Save(state);
   if (!in_use()) return;
   bool needed = group_.governed() || parts_.own->record().founding();
   groups().ForEach([&](const quorum::Configuration& c) {
@@ -110,17 +110,15 @@ void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
       std::cmp_greater_equal(StalledMs(), parts_.clock.timeout())) {
     message->suspects_primary = false;
   }
-  const quorum::ConfigurationPtr before = groups().Newest(message->configuration->group);
   consensus_.OnMessage(from.id(), *message);
   if (message->step == proto::Paxos::PREPARE || message->step == proto::Paxos::ACCEPT) liveness_.CheckLink(from.id());
   only_voted_ = message->configuration->group != group_.id();
-  parts_.dirty->publish |= groups().Newest(message->configuration->group) != before;
 }
 
 void QuorumMode::OnMessage(const Node& from, const proto::CopyQuery& in) {
-  if (in.probe() != 0) return read_probes_.OnQuery(from, in, shown_);
+  if (in.probe() != 0) return read_probes_.OnQuery(from, in, *shown_);
   if (in.port_round() != 0) return reachability_.OnQuery(from, in.port_round());
-  if (!in.awaited_shards().empty()) return stalled_flows_.OnQuery(from, in, shown_);
+  if (!in.awaited_shards().empty()) return stalled_flows_.OnQuery(from, in, *shown_);
   group_.OnQuery(from);
 }
 
@@ -210,15 +208,16 @@ void QuorumMode::Tend(Phase phase) {
   if (phase != Phase::kBeforeOwners) return;
   consensus_.SetSelf(parts_.table->self()->id());
   liveness_.NoteStep();
+  learned_ = groups().learned();
   // All groups wait for the same voters, so these leave their own group to the next step.
   if (std::exchange(only_voted_, false)) return SendPaxos();
-  if (!in_use() && shown_.state == QuorumState::kOff && !parts_.own->record().founding()) return;
+  if (!in_use() && shown_->state == QuorumState::kOff && !parts_.own->record().founding()) return;
   group_.NoteGroup();
   AnnounceToken();
   const int64_t now = parts_.clock.now();
   // A census visits every node, so a large cluster takes it less often, and not for each new record.
   const size_t nodes = parts_.table->size();
-  if ((parts_.dirty->publish && nodes <= parts_.options->small_cluster) || now >= next_census_ms_) {
+  if ((parts_.dirty->Has(Dirty::kPublish) && nodes <= parts_.options->small_cluster) || now >= next_census_ms_) {
     next_census_ms_ = now + std::max(kCensusEveryMs, static_cast<int64_t>(nodes));
     census_ = QuorumCensus(*parts_.table, groups());
   }
@@ -237,7 +236,7 @@ void QuorumMode::Tend(Phase phase) {
   ProbeGroup();
   commands_.Tend();
   UpdateStatus();
-  group_.assertions().OnStatus(shown_, group_.leader());
+  group_.assertions().OnStatus(*shown_, group_.leader());
 }
 
 void QuorumMode::SendPaxos() {
@@ -248,8 +247,7 @@ void QuorumMode::SendPaxos() {
     Encode(outgoing.message, message->mutable_paxos());
     parts_.out->SendTo(*to, std::move(message));
   }
-  parts_.dirty->vote |= consensus_.needs_save();
-  parts_.dirty->state |= consensus_.wants_save();
+  learned_ = groups().learned();
   for (const quorum::Accusations::Request& request : consensus_.accusations().held()) {
     liveness_.Probe(request.message.configuration->primary);
     if (request.message.suspects_port) liveness_.CheckPort(request.message.configuration->primary);
@@ -328,7 +326,7 @@ bool QuorumMode::replaces_lease() const {
 }
 
 bool QuorumMode::decides_service() const {
-  return shown_.governed && parts_.table->self()->record().primary() && (!shown_.leading || replaces_lease());
+  return shown_->governed && parts_.table->self()->record().primary() && (!shown_->leading || replaces_lease());
 }
 
 std::optional<int64_t> QuorumMode::WritableUntil(bool outdated) {
@@ -340,11 +338,11 @@ std::string QuorumMode::WhyNotServing() {
   return stopped();
 }
 
-std::string QuorumMode::WhyStopped() const {
+std::string QuorumMode::WhyStopped(bool governed) const {
   const Record& said = parts_.table->self()->record();
   // One that is saving its new role as a replica already redirects clients.
   const bool primary = said.primary() && parts_.own->record().primary_id().empty();
-  if (!shown_.governed || !primary || failover_.freezing()) return "";
+  if (!governed || !primary || failover_.freezing()) return "";
   const quorum::Leader* const leader = group_.leader();
   if (leader != nullptr) {
     switch (leader->stop(parts_.options->min_replicas)) {
@@ -362,61 +360,64 @@ std::string QuorumMode::WhyStopped() const {
   return group_.check().may_stand() ? reasons::kNotElected : reasons::kComparing;
 }
 
-void QuorumMode::UpdateStatus() {
-  const QuorumStatus before = std::move(shown_);
-  const quorum::Leader* const leader = group_.leader();
-  // The data plane obeys only what is on disk, but a primary stops as soon as it knows that it was replaced.
-  const quorum::ConfigurationPtr& saved = parts_.table->self()->record().configuration;
-  const bool in_force = saved != nullptr && !saved->ended;
-  const bool founding = group_.governed() && group_.candidate().Won(*group_.newest());
-  shown_ = {};
-  shown_.state = census_.state();
-  shown_.waiting_for = census_.WaitingFor();
-  shown_.governed = in_force || (group_.governed() && !founding);
-  shown_.leading = leader != nullptr;
-  shown_.in_memory = restart_.in_memory();
-  shown_.term = in_force ? saved->term : 0;
-  // While a move to another group is being saved, the new copy ID must not be offered to the former group.
-  shown_.copy = in_force && saved->group == group_.id() ? group_.self().copy : 0;
-  if (leader != nullptr && in_force) {
-    shown_.awaited = leader->in_sync().awaited();
-    shown_.good_replicas = leader->in_sync().responsive();
-    for (const NodeId& node : leader->in_sync().slow()) shown_.slow.push_back(node.Hex());
-    for (const NodeId& node : leader->in_sync().good_replicas()) {
-      if (const Handicaps handicaps = view_.HandicapsOf(node)) shown_.unfit.emplace_back(node.Hex(), handicaps);
-    }
-    shown_.isolated = leader->stop(parts_.options->min_replicas) == quorum::Leader::Stop::kIsolated;
-  }
-  shown_.stopped = WhyStopped();
-  shown_.verified = group_.check().verdict() == quorum::CopyCheck::Verdict::kVerified;
-  shown_.repair_from = group_.RepairSources();
-  shown_.reconnects = stalled_flows_.reconnects();
-  shown_.timeout_ms = liveness_.quorum_timeout_ms();
-
-  const bool replaceable =
-      !shown_.stopped.empty() &&
-      (leader == nullptr || leader->stop(parts_.options->min_replicas) == quorum::Leader::Stop::kNoMajority);
-  if (!replaceable) {
-    stalled_since_ms_ = -1;
-  } else if (stalled_since_ms_ < 0) {
-    stalled_since_ms_ = parts_.clock.now();
-  }
+bool SameOwnStatus(const QuorumStatus& a, const QuorumStatus& b) {
   const auto fields = [](const QuorumStatus& s) {
     return std::tie(s.state, s.waiting_for, s.governed, s.leading, s.term, s.copy, s.awaited, s.good_replicas,
                     s.stopped, s.verified, s.repair_from, s.slow, s.unfit, s.isolated, s.reconnects, s.timeout_ms,
                     s.in_memory);
   };
-  Dirty& dirty = *parts_.dirty;
-  if (fields(shown_) != fields(before)) dirty.publish = dirty.urgent = dirty.check_state = true;
-  if (replaced_lease_ != replaces_lease()) dirty.lease = dirty.check_state = true;
-  if (shown_.state == before.state) return;
-  dirty.state = true;  // the format of the state file may change
-  parts_.out->Note(EventKind::kQuorum, absl::StrCat("write-commit quorum is ", QuorumStateName(shown_.state)));
+  return fields(a) == fields(b);
+}
+
+void QuorumMode::UpdateStatus() {
+  const quorum::Leader* const leader = group_.leader();
+  // The data plane obeys only what is on disk, but a primary stops as soon as it knows that it was replaced.
+  const quorum::ConfigurationPtr& saved = parts_.table->self()->record().configuration;
+  const bool in_force = saved != nullptr && !saved->ended;
+  const bool founding = group_.governed() && group_.candidate().Won(*group_.newest());
+  QuorumStatus next;
+  next.state = census_.state();
+  next.waiting_for = census_.WaitingFor();
+  next.governed = in_force || (group_.governed() && !founding);
+  next.leading = leader != nullptr;
+  next.in_memory = restart_.in_memory();
+  next.term = in_force ? saved->term : 0;
+  // While a move to another group is being saved, the new copy ID must not be offered to the former group.
+  next.copy = in_force && saved->group == group_.id() ? group_.self().copy : 0;
+  if (leader != nullptr && in_force) {
+    next.awaited = leader->in_sync().awaited();
+    next.good_replicas = leader->in_sync().responsive();
+    for (const NodeId& node : leader->in_sync().slow()) next.slow.push_back(node.Hex());
+    for (const NodeId& node : leader->in_sync().good_replicas()) {
+      if (const Handicaps handicaps = view_.HandicapsOf(node)) next.unfit.emplace_back(node.Hex(), handicaps);
+    }
+    next.isolated = leader->stop(parts_.options->min_replicas) == quorum::Leader::Stop::kIsolated;
+  }
+  next.stopped = WhyStopped(next.governed);
+  next.verified = group_.check().verdict() == quorum::CopyCheck::Verdict::kVerified;
+  next.repair_from = group_.RepairSources();
+  next.reconnects = stalled_flows_.reconnects();
+  next.timeout_ms = liveness_.quorum_timeout_ms();
+
+  const bool replaceable = !next.stopped.empty() && (leader == nullptr || leader->stop(parts_.options->min_replicas) ==
+                                                                              quorum::Leader::Stop::kNoMajority);
+  if (!replaceable) {
+    stalled_since_ms_ = -1;
+  } else if (stalled_since_ms_ < 0) {
+    stalled_since_ms_ = parts_.clock.now();
+  }
+  if (!SameOwnStatus(next, *shown_)) shown_.Edit() = std::move(next);
+  transfers_ = group_.ShownTransfers();
+  lost_copy_ = group_.lost_copy();
+  if (replaced_lease_ != replaces_lease()) parts_.dirty->lease = parts_.dirty->check_state = true;
+  if (shown_->state == *state_) return;
+  state_ = shown_->state;
+  parts_.out->Note(EventKind::kQuorum, absl::StrCat("write-commit quorum is ", QuorumStateName(shown_->state)));
 }
 
 uint64_t QuorumMode::StalledMs() const {
   // A new leader probes its group before UpdateStatus has ended the stall.
-  if (stalled_since_ms_ < 0 || (group_.leader() != nullptr && !shown_.leading)) return 0;
+  if (stalled_since_ms_ < 0 || (group_.leader() != nullptr && !shown_->leading)) return 0;
   const int64_t ms = parts_.clock.now() - stalled_since_ms_;
   if (group_.AwaitsBusyVoters())
     return static_cast<uint64_t>(std::max<int64_t>(1, ms - kBusyVoterTimeouts * parts_.clock.timeout()));
@@ -440,8 +441,8 @@ bool QuorumMode::MayLeaveGroup() const {
   return std::ranges::count_if(configuration->members, other) >= 2;
 }
 
-void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology) {
-  topology->quorum = shown_;
+void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology) const {
+  topology->quorum = *shown_;
   if (!in_use()) return;
   topology->quorum.intact_history = group_.intact_history();
   const auto index = [&](const NodeId& id) {
@@ -484,14 +485,18 @@ void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology
     }
   }
   if (group_.lost_copy()) topology->why_not_candidate = reasons::kNotACopy;
-  if (!shown_.governed || !topology->me().primary) return;
+  if (!shown_->governed || !topology->me().primary) return;
   topology->transfers.clear();
   for (const Transfer& t : group_.ShownTransfers()) topology->transfers.push_back({t.id.Hex(), t.stage, t.slots});
+  topology->transfers_committed = group_.leader() != nullptr;
+}
+
+void QuorumMode::OnPublished(const Topology& topology) {
+  if (!in_use() || !shown_->governed || !topology.me().primary) return;
   const quorum::Leader* const leader = group_.leader();
-  topology->transfers_committed = leader != nullptr;
   if (leader != nullptr &&
       (published_.term != leader->saved().term || published_.in_sync != leader->in_sync().version())) {
-    published_ = {topology->version, leader->saved().term, leader->in_sync().version()};
+    published_ = {topology.version, leader->saved().term, leader->in_sync().version()};
   }
 }
 

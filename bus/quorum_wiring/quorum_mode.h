@@ -28,6 +28,9 @@
 
 namespace skein::bus {
 
+// Compares all fields except `groups` and `intact_history`.
+bool SameOwnStatus(const QuorumStatus& a, const QuorumStatus& b);
+
 class QuorumMode final : public OwnershipProtocol {
  public:
   // The pointers must outlive this object.
@@ -70,7 +73,11 @@ class QuorumMode final : public OwnershipProtocol {
   void Load(const proto::NodeState& state);
   // Call before the record is written, so that it does not name one group and carry the configuration of another.
   void NoteGroup() { group_.NoteGroup(); }
-  void Save(uint64_t write, proto::NodeState* state);
+  void Save(proto::NodeState* state) const;
+  // See quorum::Consensus for these four.
+  bool needs_save() const { return consensus_.needs_save(); }
+  bool wants_save() const { return consensus_.wants_save(); }
+  void BeginWrite(uint64_t write) { consensus_.BeginWrite(write); }
   void OnSaved(uint64_t write) { consensus_.OnSaved(write); }
 
   // ---- Events.
@@ -99,7 +106,7 @@ class QuorumMode final : public OwnershipProtocol {
   // Whether cluster_state depends on stopped() instead of a majority of the primaries.
   bool decides_service() const;
   // Why this governed primary does not serve, or "".
-  const std::string& stopped() const { return shown_.stopped; }
+  const std::string& stopped() const { return shown_->stopped; }
   // The stall duration that this primary reports to other nodes so that they replace it.
   uint64_t StalledMs() const;
   // The reason for StalledMs, if it is known.
@@ -108,7 +115,8 @@ class QuorumMode final : public OwnershipProtocol {
   bool MayLeaveGroup() const;
   size_t waiting() const { return commands_.waiting() + failover_.handing_over(); }
   // `place` maps each Node::index to that node's index in `topology`.
-  void Publish(const std::vector<NodeIndex>& place, Topology* topology);
+  void Publish(const std::vector<NodeIndex>& place, Topology* topology) const;
+  void OnPublished(const Topology& topology);
 
  private:
   void OnMessage(const Node& from, const proto::Paxos& message);
@@ -121,7 +129,7 @@ class QuorumMode final : public OwnershipProtocol {
   void ProbeGroup();
   // Returns whether the record has changed.
   bool AnnounceToken();
-  std::string WhyStopped() const;
+  std::string WhyStopped(bool governed) const;
   void UpdateStatus();
 
   const Parts parts_;
@@ -138,9 +146,15 @@ class QuorumMode final : public OwnershipProtocol {
   Fitness fitness_;
   StalledFlows stalled_flows_;
   ShardRestart restart_{{parts_.table, parts_.successors, parts_.options, &view_, &group_, parts_.out}};
-  QuorumStatus shown_;  // the published status, without the list of groups
+  // The published status, without the list of groups.
+  Tracked<QuorumStatus, Dirty::kPublishNow | Dirty::kCheckState> shown_{parts_.dirty};
+  // bus/quorum knows nothing of the engine, so Tend copies what it has computed into these.
+  Tracked<Transfers, Dirty::kPublish> transfers_{parts_.dirty};
+  Tracked<bool, Dirty::kPublish> lost_copy_{parts_.dirty};
+  Tracked<uint64_t, Dirty::kPublish> learned_{parts_.dirty};
+  Tracked<QuorumState, Dirty::kSaveLater> state_{parts_.dirty};  // the format of the state file depends on it
   bool replaced_lease_ = false;
-  bool restored_ = false;    // OnRestored has been called
+  Tracked<bool, Dirty::kSaveLater | Dirty::kPublish> restored_{parts_.dirty};  // OnRestored has been called
   bool only_voted_ = false;  // this step has brought a Paxos message about another group
   int64_t stalled_since_ms_ = -1;
   int64_t next_census_ms_ = 0, next_founding_ms_ = 0;

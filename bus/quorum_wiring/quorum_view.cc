@@ -61,7 +61,7 @@ uint32_t QuorumView::PromotionOrder(const NodeId& id) const {
   const Node* const node = table_->Find(id);
   const bool last = node == nullptr || node->record().no_failover || node->handicaps != 0 ||
                     node->has_disk_fault(kPreventsWrites | kPreventsPromotion);
-  return last ? quorum::kLastInOrder : node->traits.order();
+  return last ? quorum::kLastInOrder : node->traits->order();
 }
 
 bool QuorumView::InGroup(const NodeId& id, const NodeId& group) const {

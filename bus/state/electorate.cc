@@ -170,17 +170,17 @@ std::vector<NodeId> Electorate::WitnessesForTransfer() const {
 
 bool Electorate::Joins() const {
   return std::ranges::any_of(
-      past_, [&](const auto& past) { return std::ranges::count(past.others, table_->self()->id()) != 0; });
+      *past_, [&](const auto& past) { return std::ranges::count(past.others, table_->self()->id()) != 0; });
 }
 
 bool Electorate::Dismisses() const {
   const Record& own = table_->self()->record();
-  return own.own_electorate && own.witnesses.empty() && !past_.empty();
+  return own.own_electorate && own.witnesses.empty() && !past_->empty();
 }
 
 bool Electorate::RenewPast(PastElectorate past) {
-  std::erase_if(past_, [&](const PastElectorate& p) { return p.others == past.others; });
-  if (past_.size() >= kMaxPastElectorates) return false;
+  past_.EraseIf([&](const PastElectorate& p) { return p.others == past.others; });
+  if (past_->size() >= kMaxPastElectorates) return false;
   AddPast(std::move(past));
   return true;
 }
@@ -196,26 +196,25 @@ bool Electorate::SuccessorKnows(const Node& primary, uint64_t version) const {
 
 bool Electorate::DropPast(uint64_t durable_version) {
   const bool dismisses = Dismisses();
-  return std::erase_if(past_, [&](const PastElectorate& past) {
-           // These may need the word of every owner, so for one that has died its successor speaks.
-           const bool by_successors =
-               past.others.size() == 1 || std::ranges::count(past.others, table_->self()->id()) != 0;
-           uint32_t unaware = 0;
-           for (const NodeId& id : past.others) {
-             Node* node = table_->Find(id);
-             if (by_successors && node != nullptr && !node->self && SuccessorKnows(*node, past.until_version)) continue;
-             unaware += node == nullptr || node->knows_version < past.until_version || (dismisses && node->knows_rival);
-           }
-           // Without this node: who has not heard of its win believes in the electorate of the one it has replaced.
-           return unaware < past.others.size() / 2 + 1 && durable_version != 0 && durable_version >= past.until_version;
-         }) != 0;
+  return past_.EraseIf([&](const PastElectorate& past) {
+    // These may need the word of every owner, so for one that has died its successor speaks.
+    const bool by_successors = past.others.size() == 1 || std::ranges::count(past.others, table_->self()->id()) != 0;
+    uint32_t unaware = 0;
+    for (const NodeId& id : past.others) {
+      Node* node = table_->Find(id);
+      if (by_successors && node != nullptr && !node->self && SuccessorKnows(*node, past.until_version)) continue;
+      unaware += node == nullptr || node->knows_version < past.until_version || (dismisses && node->knows_rival);
+    }
+    // Without this node: who has not heard of its win believes in the electorate of the one it has replaced.
+    return unaware < past.others.size() / 2 + 1 && durable_version != 0 && durable_version >= past.until_version;
+  });
 }
 
-bool Electorate::LeavePast(const NodeId& gone) {
-  bool was = false;
-  for (PastElectorate& past : past_) was |= std::erase(past.others, gone) != 0;
-  std::erase_if(past_, [&](const PastElectorate& past) { return past.others == std::vector{table_->self()->id()}; });
-  return was;
+void Electorate::LeavePast(const NodeId& gone) {
+  for (size_t i = 0; i < past_->size(); ++i) {
+    if (std::ranges::count(past()[i].others, gone) != 0) std::erase(past_.Edit()[i].others, gone);
+  }
+  past_.EraseIf([&](const PastElectorate& past) { return past.others == std::vector{table_->self()->id()}; });
 }
 
 void Electorate::Load(const proto::NodeState& state) {
@@ -224,12 +223,12 @@ void Electorate::Load(const proto::NodeState& state) {
     for (const std::string& bytes : past.members()) {
       if (auto id = NodeId::FromBytes(bytes)) p.others.push_back(*id);
     }
-    if (past_.size() < kMaxPastElectorates) past_.push_back(std::move(p));
+    if (past_->size() < kMaxPastElectorates) past_.Edit().push_back(std::move(p));
   }
 }
 
 void Electorate::Save(proto::NodeState* state) const {
-  for (const PastElectorate& past : past_) {
+  for (const PastElectorate& past : *past_) {
     proto::PastElectorate* p = state->add_past_electorates();
     for (const NodeId& id : past.others) p->add_members(id.Bytes());
     p->set_until_version(past.until_version);

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "bus/state/dirty.h"
 #include "bus/state/ids.h"
 #include "bus/state/table.h"
 
@@ -29,8 +30,8 @@ bool Joining(const Record& r);
 // `primary` must own slots. Null stands for a decision that concerns no slot owner, in which all voters take part.
 class Electorate {
  public:
-  // `table` must outlive this. More than `small` voters are many (EngineOptions::small_cluster).
-  Electorate(const NodeTable* table, size_t small) : table_(table), small_(small) {}
+  // The pointers must outlive this object. More than `small` voters are many (EngineOptions::small_cluster).
+  Electorate(const NodeTable* table, Dirty* dirty, size_t small) : table_(table), small_(small), past_(dirty) {}
 
   // Recomputes the owners and voters, and sets Node::voter. Call when slots, roles or records have changed.
   void Count();
@@ -76,21 +77,23 @@ class Electorate {
 
   // A past electorate must also confirm this node, until too few of its members consider it current to elect a
   // successor.
-  const std::vector<PastElectorate>& past() const { return past_; }
+  const std::vector<PastElectorate>& past() const { return *past_; }
   // This node is becoming a voter, and no majority of the other owners knows that yet.
   bool Joins() const;
   // This node has become its own electorate, but its former voters could still elect a successor.
   bool Dismisses() const;
   // Requires fewer than kMaxPastElectorates.
-  void AddPast(PastElectorate past) { past_.push_back(std::move(past)); }
+  void AddPast(PastElectorate past) { past_.Edit().push_back(std::move(past)); }
   // The same, but one with the same members is extended instead. False: there is no room.
   bool RenewPast(PastElectorate past);
   // Drops the past electorates that have ended, and returns whether there were any. `durable_version` is that of this
   // node's record on disk, or 0.
   bool DropPast(uint64_t durable_version);
-  // Removes `gone` from the past electorates. Returns whether it was in any.
-  bool LeavePast(const NodeId& gone);
-  void ClearPast() { past_.clear(); }
+  // Removes `gone` from the past electorates.
+  void LeavePast(const NodeId& gone);
+  void ClearPast() {
+    if (!past_->empty()) past_.Edit().clear();
+  }
   void Load(const proto::NodeState& state);
   void Save(proto::NodeState* state) const;
 
@@ -104,7 +107,7 @@ class Electorate {
   size_t small_;
   uint32_t owners_ = 0, voters_ = 0;
   std::vector<uint16_t> own_voters_, unsettled_;
-  std::vector<PastElectorate> past_;
+  Tracked<std::vector<PastElectorate>, Dirty::kSaveLater> past_;
 };
 
 }  // namespace skein::bus

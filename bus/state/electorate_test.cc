@@ -11,7 +11,7 @@ namespace {
 
 // A cluster in which this node is the first of some owners of slots, and has some replicas.
 struct Cluster {
-  Cluster(int owners, int replicas) : electorate(&table, 64) {
+  Cluster(int owners, int replicas) : electorate(&table, &dirty, 64) {
     for (int i = 0; i < owners; ++i) Add(i == 0)->owned = 100;
     for (int i = 0; i < replicas; ++i) this->replicas.push_back(Add(false, table.self()->id()));
     electorate.Count();
@@ -36,7 +36,8 @@ struct Cluster {
   }
 
   Random random{1};
-  NodeTable table;
+  Dirty dirty;
+  NodeTable table{&dirty};
   Electorate electorate;
   std::vector<Node*> replicas;
 };
@@ -72,7 +73,7 @@ TEST(Electorate, WitnessesStayUnlessTheyFail) {
   const Electorate::Choice before = cluster.electorate.Choose();
   EXPECT_EQ(before.witnesses, cluster.table.self()->record().witnesses);
   Node* witness = cluster.table.Find(before.witnesses[0]);
-  witness->fail = true;
+  cluster.table.SetFailed(witness, true);
   const Electorate::Choice after = cluster.electorate.Choose();
   EXPECT_FALSE(Cluster::Has(after, witness));
   EXPECT_TRUE(Cluster::Has(after, cluster.table.Find(before.witnesses[1])));
@@ -93,7 +94,7 @@ TEST(Electorate, AFailedWitnessStaysIfItsReplacementWouldGiveADomainTheMajority)
     Node* const paused = place(cluster.replicas[1], "c");
     place(cluster.Add(false, cluster.table.self()->id()), "a");
     cluster.Obey(cluster.electorate.Choose());
-    paused->fail = true;
+    cluster.table.SetFailed(paused, true);
     EXPECT_TRUE(Cluster::Has(cluster.electorate.Choose(), paused));
     const Node* const spare = place(cluster.Add(false, cluster.table.self()->id()), "c");
     EXPECT_TRUE(Cluster::Has(cluster.electorate.Choose(), spare));

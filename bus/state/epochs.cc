@@ -9,22 +9,18 @@ namespace skein::bus {
 
 Epochs::Epochs(const NodeTable* table, OwnState* own, Dirty* dirty, const EngineOptions* options, EngineStats* stats,
                Outbox* out)
-    : table_(table), own_(own), dirty_(dirty), options_(options), stats_(stats), out_(out) {}
+    : table_(table), own_(own), options_(options), stats_(stats), out_(out), current_(dirty) {}
 
-bool Epochs::Observe(uint64_t epoch) {
-  if (epoch <= current_) return false;
-  current_ = epoch;
-  return true;
-}
+void Epochs::Observe(uint64_t epoch) { current_ = std::max(*current_, epoch); }
 
 bool Epochs::Plausible(uint64_t epoch) {
-  if (epoch <= current_ || epoch - current_ <= options_->max_epoch_jump) return true;
+  if (epoch <= *current_ || epoch - *current_ <= options_->max_epoch_jump) return true;
   ++stats_->epoch_jumps_refused;
   return false;
 }
 
 uint64_t Epochs::Max() const {
-  uint64_t max = std::max({current_, own_->record().config_epoch(), own_->record().reserved_epoch()});
+  uint64_t max = std::max({*current_, own_->record().config_epoch(), own_->record().reserved_epoch()});
   for (const auto& node : table_->all())
     max = std::max({max, node->record().config_epoch, node->record().reserved_epoch});
   return max;
@@ -36,7 +32,6 @@ void Epochs::Set(uint64_t epoch, const std::string& why) {
   CHECK_GE(epoch, own_->record().config_epoch()) << "the config epoch decreases: " << why;
   own_->SetConfigEpoch(epoch);
   Observe(epoch);
-  dirty_->owners = dirty_->publish = true;
   out_->Note(EventKind::kEpoch, absl::StrCat("config epoch set to ", epoch, ": ", why));
 }
 

@@ -19,9 +19,9 @@ class Epochs {
   Epochs(const NodeTable* table, OwnState* own, Dirty* dirty, const EngineOptions* options, EngineStats* stats,
          Outbox* out);
 
-  uint64_t current() const { return current_; }
-  // Raises the current epoch to at least `epoch`. Returns whether it has changed.
-  bool Observe(uint64_t epoch);
+  uint64_t current() const { return *current_; }
+  // Raises the current epoch to at least `epoch`.
+  void Observe(uint64_t epoch);
   void Reset() { current_ = 0; }
   // Whether an epoch from the wire is within EngineOptions::max_epoch_jump. Counts those that are not.
   bool Plausible(uint64_t epoch);
@@ -42,11 +42,10 @@ class Epochs {
  private:
   const NodeTable* table_;
   OwnState* own_;
-  Dirty* dirty_;
   const EngineOptions* options_;
   EngineStats* stats_;
   Outbox* out_;
-  uint64_t current_ = 0;
+  Tracked<uint64_t, Dirty::kSaveLater | Dirty::kPublish> current_;
 };
 
 }  // namespace skein::bus

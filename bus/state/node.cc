@@ -153,7 +153,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
 }
 
 std::string Name(const Node& node) {
-  const std::string& ip = node.record().ip.empty() ? node.seen_ip.str() : node.record().ip;
+  const std::string& ip = node.record().ip.empty() ? node.seen_ip->str() : node.record().ip;
   const std::string& name = node.record().name;
   return absl::StrCat(node.id().Hex(), " (", name, name.empty() ? "" : ", ", ip, ":",
                       node.record().port != 0 ? node.record().port : node.record().tls_port, ")");

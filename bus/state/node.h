@@ -139,13 +139,27 @@ class Text {
 // address.
 enum class Greeting : uint8_t { kNone, kMeet, kSeed };
 
+// A field of a member that is saved or published. Only NodeTable sets it, and schedules that work. Unlike Tracked, it
+// takes no extra space, which matters to walks over the members of a large cluster.
+template <typename T>
+class TableField {
+ public:
+  operator const T&() const { return value_; }  // NOLINT(google-explicit-constructor)
+  const T& operator*() const { return value_; }
+  const T* operator->() const { return &value_; }
+
+ private:
+  friend class NodeTable;
+  T value_{};
+};
+
 // An outbound link as the engine drives it.
 struct OutLink {
   enum State : uint8_t { kNone, kDialing, kGreeting, kBound };
   LinkId id = 0;
   int64_t asked_ms = 0;     // when the first of the pings that it has not answered was sent; 0: none
   int64_t answered_ms = 0;  // when it last answered one
-  State state = kNone;
+  TableField<State> state;
   bool refused = false;        // the last dial was refused, and nothing has been heard from the node since
   uint16_t round_trip_ms = 0;  // a moving average
   uint32_t failures = 0;       // dials in a row that came to nothing
@@ -175,16 +189,16 @@ struct Node {
   // What most messages need comes first, in as few cache lines as can be: in large clusters each costs a miss.
   uint16_t index = 0;  // stable while it is a member; see NodeTable
   bool self = false;
-  bool pfail = false, fail = false;
+  TableField<bool> pfail, fail;
   bool voter = false;                    // an owner of slots, or a witness of one
   bool watched = false;                  // see FailureDetector::watched_
-  bool loading = false;                  // its data is not whole, as it says
+  TableField<bool> loading;              // its data is not whole, as it says
   bool lasting = false;                  // has said so (Heartbeat.lasting) since we are a primary
   uint32_t owned = 0;                    // slots it owns in our view
-  bool no_address = false;               // another node answers at its address
+  TableField<bool> no_address;           // another node answers at its address
   bool had_replicas = false;             // so that its loss of them all is noticed
   bool knows_rival = false;              // it has voted for a successor of ours that may have won
-  bool forgot_us = false;                // it keeps answering that it does not know us
+  TableField<bool> forgot_us;            // it keeps answering that it does not know us
   bool saved_us = false;                 // it has reported that our record is on its disk
   Greeting introduce = Greeting::kNone;  // until it knows us
   int64_t direct_ms = 0;                 // last message from it itself
@@ -219,21 +233,21 @@ struct Node {
   uint64_t received_version = 0;   // of our record, when it last agreed to us as a primary; perhaps not on its disk
   int64_t unanswered_unix_ms = 0;
   // Known of this node, of the nodes of its shard that report them, and of any node with kStateFileFails.
-  std::optional<DiskFaults> disk_faults;
+  TableField<std::optional<DiskFaults>> disk_faults;
   // As its last heartbeat has said; see bus/quorum_wiring/fitness.h.
   Handicaps handicaps = 0;
   bool seeks_successor = false;
   std::optional<FailoverCause> stop_cause;  // see Heartbeat.stop_cause
-  ReplicaTraits traits;
+  TableField<ReplicaTraits> traits;
   int64_t link_down_unix_ms = 0;  // when traits.link_down became known
-  Text seen_ip;                   // where it was reached, or came from
+  TableField<Text> seen_ip;       // where it was reached, or came from
   Text observed_me;               // the address it says our link comes from
 
   const Record& record() const { return *record_; }
   const RecordPtr& shared_record() const { return record_; }
   const NodeId& id() const { return record_->id; }
   Location location() const {
-    return Location::Of(record_->zone, record_->machine, record_->ip.empty() ? seen_ip.str() : record_->ip);
+    return Location::Of(record_->zone, record_->machine, record_->ip.empty() ? seen_ip->str() : record_->ip);
   }
   bool owner() const { return owned > 0 && record_->primary(); }
   // Clients write to it: it has slots, or imports its first one key by key.
@@ -244,14 +258,8 @@ struct Node {
   }
   // An open link to it, preferring ours; 0: none.
   LinkId link() const { return out.state == OutLink::kBound ? out.id : in; }
-  bool has_disk_fault(DiskFaults any) const { return (disk_faults.value_or(0) & any) != 0; }
+  bool has_disk_fault(DiskFaults any) const { return (disk_faults->value_or(0) & any) != 0; }
   bool reachable() const { return self || (link() != 0 && !pfail); }
-
-  // Returns whether they have changed.
-  bool SetTraits(const ReplicaTraits& said, int64_t unix_ms) {
-    if (said.link_down && !traits.link_down) link_down_unix_ms = unix_ms;
-    return std::exchange(traits, said) != said;
-  }
 
   const Trouble& trouble() const { return trouble_ != nullptr ? *trouble_ : kNoTrouble; }
   Trouble& change_trouble() {

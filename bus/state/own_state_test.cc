@@ -32,7 +32,8 @@ class OwnStateTest : public testing::Test {
   }
 
   Random random_{1};
-  OwnState own_;
+  Dirty dirty_;
+  OwnState own_{&dirty_};
   Record peer_;
 };
 
@@ -43,7 +44,7 @@ TEST_F(OwnStateTest, AClaimOpensWithTheWriteThatContainsIt) {
   EXPECT_EQ(own_.slots().open(), Range(0, 9));
   own_.OnDurable(write.record);
   EXPECT_EQ(own_.slots().open(), Range(0, 19));
-  EXPECT_TRUE(own_.dirty());
+  EXPECT_TRUE(dirty_.Has(Dirty::kSaveNow));
 }
 
 TEST_F(OwnStateTest, AReleaseClosesAtOnceAndEndsWhenItsTopologyIsApplied) {
@@ -58,7 +59,7 @@ TEST_F(OwnStateTest, AReleaseClosesAtOnceAndEndsWhenItsTopologyIsApplied) {
   own_.Release(Range(0, 0), {{8, "OK"}});
   own_.OnPublished(3);
   EXPECT_TRUE(own_.OnTopologyApplied(2));
-  EXPECT_TRUE(own_.dirty());
+  EXPECT_TRUE(dirty_.Has(Dirty::kSaveNow));
   EXPECT_EQ(own_.ReleasedSinceLastWrite(), Range(5, 9));
   EXPECT_EQ(Save(), std::vector<uint64_t>{7});
   EXPECT_EQ(own_.slots().durable(), Range(0, 4));

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "bus/state/dirty.h"
 #include "bus/state/ids.h"
 #include "bus/state/node.h"
 #include "bus/state/slots.h"
@@ -15,24 +16,6 @@
 #include "bus/state/void_claims.h"
 
 namespace skein::bus {
-
-// Work that the present step leaves for its end (EngineCore::Finish).
-struct Dirty {
-  bool owners = true;       // the slot map must be rebuilt
-  bool lease = true;        // the leases must be recomputed
-  bool check_state = true;  // cluster_state may have changed
-  bool publish = true;      // the topology has changed
-  bool urgent = true;       // the topology must be published without delay
-  // These changes are saved as soon as no write is in progress. `vote` marks a vote or record that another node waits
-  // for. `members` marks the member list, which a restarted node needs to find the cluster.
-  bool vote = false, members = false;
-  bool migrations = false;   // the primary's migrations have changed; saved likewise, at most once per tick
-  bool state = false;        // other persistent state has changed, and is saved within a second
-  bool groups = true;        // roles, owners or failures have changed since ReplicaMigration looked
-  bool push_own = false;     // the own record is to be sent
-  bool push_to_all = false;  // the own record goes to every member, not only to a few
-  bool confirm_now = false;  // the voters are asked for their confirmation without waiting for the round
-};
 
 // The owner of each slot in this node's view. SlotOwnership computes it.
 struct SlotMap {
@@ -75,11 +58,13 @@ struct DataState {
 
 // How many of the other members' records are on disk.
 struct DiskState {
-  uint64_t ownership = 0;                     // grows with each new record
-  uint64_t durable_ownership = 0;             // the value of `ownership` in the last completed write
-  std::optional<uint64_t> writing_ownership;  // of the newest write that is under way
-  int64_t retry_ms = 0;                       // when a failed write is repeated; 0: none has failed
-  std::string error;                          // why the last write has failed or hangs, or empty
+  explicit DiskState(Dirty* dirty) : error(dirty) {}
+
+  uint64_t ownership = 0;                       // grows with each new record
+  uint64_t durable_ownership = 0;               // the value of `ownership` in the last completed write
+  std::optional<uint64_t> writing_ownership;    // of the newest write that is under way
+  int64_t retry_ms = 0;                         // when a failed write is repeated; 0: none has failed
+  Tracked<std::string, Dirty::kPublish> error;  // why the last write has failed or hangs, or empty
 };
 
 struct ClusterStatus {

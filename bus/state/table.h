@@ -1,12 +1,15 @@
 // The members this node knows, itself included, in the order of their ids, with the digests of what is known.
+// Every change schedules the write and the snapshot that it needs.
 #ifndef SKEIN_BUS_STATE_TABLE_H_
 #define SKEIN_BUS_STATE_TABLE_H_
 
 #include <array>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "bus/state/dirty.h"
 #include "bus/state/due.h"
 #include "bus/state/node.h"
 
@@ -15,6 +18,9 @@ namespace skein::bus {
 class NodeTable {
  public:
   static constexpr int kBuckets = 64;
+
+  // `dirty` must outlive this object.
+  explicit NodeTable(Dirty* dirty) : dirty_(dirty) {}
 
   // Takes a new member; its id must not be there. Null if the table is full.
   Node* Add(RecordPtr record);
@@ -25,6 +31,19 @@ class NodeTable {
   void Remove(Node* node);
   // Replaces the record of a member (same id), keeping the digests right.
   void SetRecord(Node* node, RecordPtr record);
+
+  // These set the TableFields of a member.
+  void SetSuspected(Node* node, bool pfail) { Set(&node->pfail, pfail, Dirty::kPublish | Dirty::kCheckState); }
+  void SetFailed(Node* node, bool fail) { Set(&node->fail, fail, Dirty::kPublish | Dirty::kCheckState); }
+  void SetNoAddress(Node* node, bool no_address) { Set(&node->no_address, no_address, Dirty::kPublish); }
+  void SetForgotUs(Node* node, bool forgot_us) { Set(&node->forgot_us, forgot_us, Dirty::kPublish); }
+  void SetLoading(Node* node, bool loading);
+  void SetDiskFaults(Node* node, std::optional<DiskFaults> faults);
+  // Returns whether the traits have changed.
+  bool SetTraits(Node* node, const ReplicaTraits& traits, int64_t unix_ms);
+  // `inbound` means that the member has called from `ip`, so this node may not have known the address.
+  void SetSeenIp(Node* node, Text ip, bool inbound);
+  void SetLinkState(OutLink* out, OutLink::State state);
 
   Node* Find(const NodeId& id) const;
   Node* FindHex(std::string_view hex) const;
@@ -64,9 +83,18 @@ class NodeTable {
   Dues& dues() { return dues_; }
 
  private:
+  template <typename T>
+  bool Set(TableField<T>* field, const T& value, Dirty::Work work) {
+    if (field->value_ == value) return false;
+    field->value_ = value;
+    dirty_->Mark(work);
+    return true;
+  }
+  Dirty::Work WorkForRecord(const Node& node, const Record& next) const;
   void Count(const Node& node, bool in);
   void RankFrom(size_t rank);
 
+  Dirty* dirty_;
   std::vector<std::unique_ptr<Node>> nodes_;
   Node* self_ = nullptr;
   absl::flat_hash_map<NodeId, Node*> by_id_;

@@ -22,7 +22,8 @@ RecordPtr MakeRecord(const NodeId& id, uint64_t version = 1) {
 
 // What a table says of its members does not depend on the way it came to them.
 void ExpectLikeNew(const NodeTable& table, const std::map<NodeId, uint64_t>& versions) {
-  NodeTable fresh;
+  Dirty dirty;
+  NodeTable fresh(&dirty);
   for (const auto& [id, version] : versions) fresh.Add(MakeRecord(id, version));
   EXPECT_EQ(table.digest(), fresh.digest());
   EXPECT_EQ(table.members(), fresh.members());
@@ -41,7 +42,8 @@ void ExpectLikeNew(const NodeTable& table, const std::map<NodeId, uint64_t>& ver
 
 TEST(Table, ManyThatComeChangeAndGo) {
   Random random(1);
-  NodeTable table;
+  Dirty dirty;
+  NodeTable table(&dirty);
   std::map<NodeId, uint64_t> versions;
   std::map<NodeId, int64_t> heard;
   size_t most = 0;
@@ -81,7 +83,8 @@ TEST(Table, ManyThatComeChangeAndGo) {
 
 TEST(Table, PrimariesAreFoundWhoeverHasTheirPlaceByNow) {
   Random random(2);
-  NodeTable table;
+  Dirty dirty;
+  NodeTable table(&dirty);
   const NodeId first = NodeId::Make(&random), second = NodeId::Make(&random), replica = NodeId::Make(&random);
   const auto follows = [&](const NodeId& primary, uint64_t version) {
     Record record;
@@ -110,7 +113,8 @@ TEST(Table, PrimariesAreFoundWhoeverHasTheirPlaceByNow) {
 
 TEST(Table, TheSilentAreDueAndNobodyElse) {
   Random random(3);
-  NodeTable table;
+  Dirty dirty;
+  NodeTable table(&dirty);
   for (int i = 0; i < 10; ++i) table.Add(MakeRecord(NodeId::Make(&random)));
   const auto due = [&](int64_t now) {
     std::set<uint16_t> places;
@@ -135,7 +139,8 @@ TEST(Table, TheSilentAreDueAndNobodyElse) {
 
 TEST(Table, AFullOneTakesNobody) {
   Random random(2);
-  NodeTable table;
+  Dirty dirty;
+  NodeTable table(&dirty);
   for (size_t i = 0; i < kMaxNodes; ++i) ASSERT_NE(table.Add(MakeRecord(NodeId::Make(&random))), nullptr);
   EXPECT_EQ(table.Add(MakeRecord(NodeId::Make(&random))), nullptr);
   table.Remove(table.all()[5].get());

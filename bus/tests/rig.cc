@@ -13,7 +13,14 @@ void Rig::Step(const Event& event) {
   for (size_t i = before; i < effects.size(); ++i) {  // whatever it writes, the next start must be able to read
     const auto* persist = std::get_if<PersistEffect>(&effects[i]);
     if (persist != nullptr) CHECK(CheckState(*persist->state).ok()) << CheckState(*persist->state);
+    audit_.Observe(effects[i]);
   }
+  // An audit costs much more than a step, so long tests are sampled.
+  constexpr size_t kMaxAuditedNodes = 32, kAuditedSteps = 1000, kAuditEvery = 127;
+  if (++steps_ > kAuditedSteps && steps_ % kAuditEvery != 0) return;
+  if (topology().nodes.size() > kMaxAuditedNodes) return;
+  const absl::Status audit = audit_.Check(*engine);
+  CHECK(audit.ok()) << audit;
 }
 
 void Rig::Tick(int64_t ms) {

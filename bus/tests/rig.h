@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "bus/api/engine.h"
+#include "bus/engine/audit.h"
 #include "bus/state/ids.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
@@ -94,6 +95,8 @@ class Rig {
   Now now{1000, 1700000000000};
 
  private:
+  EngineAudit audit_;
+  size_t steps_ = 0;
   LinkId next_inbound_ = 2;
   uint64_t next_request_ = 1;
   size_t persisted_ = 0;  // effects looked at by PersistAll

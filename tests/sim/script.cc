@@ -25,12 +25,14 @@ class Script {
     if (verb == "nofailover") return options_.no_failover = true, "";
     if (verb == "cluster") {
       world_ = std::make_unique<World>(seed_, options_);
+      world_->audit_every = 1;
       world_->AddCluster(static_cast<int>(Number(w, 1)), static_cast<int>(Number(w, 2)));
       world_->Run(3 * options_.node_timeout_ms);
       return Failure();
     }
     if (verb == "nodes") {
       if (world_ == nullptr) world_ = std::make_unique<World>(seed_, options_);
+      world_->audit_every = 1;
       for (int64_t i = Number(w, 1); i > 0; --i) world_->AddNode();
       world_->Run(200);
       Learn();

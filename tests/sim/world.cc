@@ -201,6 +201,7 @@ void World::Start(int n, bus::StatePtr state) {
   if (plant == Plant::kSlowClock && n == 0) node.clock_ppm = -300000;
   if (plane != nullptr) plane->Start(n, state.get());
   node.engine = bus::Engine::Create(options, saved_members_.Unpack(std::move(state)));
+  node.audit = {};
   node.up = true;
   node.next_inbound = 2;
   node.disk_id = 0;
@@ -392,6 +393,11 @@ void World::Step(int n, const bus::Event& event) {
   hash_ = bus::Mix(hash_ ^ (static_cast<uint64_t>(now_) << 20 | static_cast<uint64_t>(n) << 4 | event.index()));
   int64_t mono = clock(n);
   node.engine->Step(event, {mono, now_ + node.unix_offset}, &effects);
+  if (size() < 64) {
+    for (const bus::Effect& effect : effects) node.audit.Observe(effect);
+    const absl::Status audit = steps_ % audit_every == 0 ? node.audit.Check(*node.engine) : absl::OkStatus();
+    if (!audit.ok()) Broken("node " + std::to_string(n) + ": " + std::string(audit.message()));
+  }
   for (bus::Effect& effect : effects) Do(n, effect);
   effects_ = std::move(effects);
   if (node.next_tick > now_ + kTickMs && CalmUntil(n) == 0) NextTick(n, now_ + kTickMs);

@@ -168,6 +168,8 @@ class World {
   void CountSent(int n, const proto::BusMessage& message);
   // Sees every effect before it is carried out. It must not feed an engine.
   std::function<void(int n, const bus::Effect&)> on_effect;
+  // The number of steps between two runs of bus::EngineAudit, which costs more than a step.
+  uint64_t audit_every = 127;
   // Dials, messages and writes to disk are numbered from 0 on as they begin; these take `late_ms`.
   std::vector<uint64_t> late;
   int64_t late_ms = 0;

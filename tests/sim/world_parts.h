@@ -2,6 +2,7 @@
 #ifndef SKEIN_TESTS_SIM_WORLD_PARTS_H_
 #define SKEIN_TESTS_SIM_WORLD_PARTS_H_
 
+#include "bus/engine/audit.h"
 #include "tests/sim/world.h"
 
 namespace skein::sim {
@@ -60,6 +61,7 @@ struct alignas(64) World::SimNode {
   std::unordered_map<std::string, int64_t> forgotten;                        // id -> until when it may not be seen here
 
   // What it said.
+  bus::EngineAudit audit;
   std::string own_id;
   uint64_t version = 0, epoch = 0;
   bool was_replica = false;  // in its newest topology
