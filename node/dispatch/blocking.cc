@@ -172,7 +172,11 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
   const std::string_view written = key.name;
   // As Redis says: the first key that was written to serves it.
   Waiting waiting{.written = {&written, 1}, .after = client->awaited.after};
-  const ShardDone done = executor_->Run(client->work(), host, &reply, &waiting);
+  // Under slot locks, the pop shares the admission of the write, but the node may have lost its lease or slot since.
+  const RefusalKind refusal =
+      locks_->shared().active() ? executor_->CheckServes(client->work(), host, &reply) : RefusalKind::kNone;
+  const ShardDone done = IsRefusal(refusal) ? ShardDone{WorkResult::kRefused, refusal}
+                                            : executor_->Run(client->work(), host, &reply, &waiting);
   client->probe->EndServing(done.how == WorkResult::kRan || done.how == WorkResult::kRefused);
   if (done.how == WorkResult::kNoRoom) {
     clients.PutBack(key);
@@ -188,11 +192,6 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
 void Blocking::ServeReady(ShardHost& host) {
   // While nobody may write, those who wait for others' writes wait on.
   if (loop_->paused()) return;
-  // Under slot locks, pops rely on the admission of the write that serves them. That may have become outdated during a
-  // slow command, so the home loop then serves or refuses them under the exclusive lock.
-  if (locks_->shared().active() &&
-      (!executor_->HasLease() || (locks_->shards().any_held_long() && locks_->shards().gate_change_pending())))
-    return;
   outbox_->set_author(0);  // what follows is the work of other clients
   BlockedClients& clients = host.blocked();
   // What one takes from a key another may wait for in its new place. Keys without room are looked at once.

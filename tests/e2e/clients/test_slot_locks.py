@@ -278,6 +278,18 @@ def test_blocked_pops_are_served_under_slot_locks(make_alone: MakeNode, push: Co
     assert node.start().call("DBSIZE") == 0
 
 
+def test_a_long_script_serves_a_pop_while_a_topology_is_pending(make_node: MakeNode) -> None:
+    node, newcomer = start(make_node, cluster=True), make_node().start()
+    with placement.spread_clients(node, 2) as (slow, worker):
+        worker.send("BLPOP", "{held}last", 0)
+        poll_until(lambda: node.info("clients")["blocked_clients"] == "1")
+        begin_script(node, slow, SLOW.replace("'SET'", "'RPUSH'"), 0.5 * sanitizers.SLOWDOWN)
+        slow.send("LPOP", "{held}last")
+        newcomer.call("CLUSTER", "MEET", "127.0.0.1", node.port)
+        assert (slow.reply(), slow.reply()) == (2, None)
+        assert worker.reply() == [b"{held}last", b"done"]
+
+
 def test_a_pop_on_several_slots_takes_one_element(make_node: MakeNode) -> None:
     node = start(make_node, client_loops=8, enable_debug_command="yes")
     node.call("DEBUG", "LOCK-PAUSES", 10)
