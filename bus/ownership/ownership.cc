@@ -223,6 +223,14 @@ void SlotOwnership::OnRecord(const Node& node, const Record& record) {
   // A claim that comes after the operator's word is newer than it.
   if (slots_.overrides.empty()) return;
   SlotSet fresh = ToSet(record.claims) & ~ToSet(node.record().claims);
+  // Claims that precede an import can arrive late. If this node gave way to one, it would drop a slot whose keys it
+  // has, and which the claimant drops too.
+  for (auto& [slot, o] : slots_.overrides) {
+    if (!fresh[slot] || o.source.empty() || record.elected_epoch != node.record().elected_epoch) continue;
+    if (o.source == node.id() && !o.source_epoch.has_value()) o.source_epoch = record.config_epoch;
+    const bool moves_on = own_.migrating().contains(slot) || SlotsIn(own_.transfers())[slot];
+    fresh[slot] = moves_on || record.config_epoch > o.source_epoch.value_or(UINT64_MAX);
+  }
   dirty_.owners |= std::erase_if(slots_.overrides,
                                  [&](const auto& o) { return fresh[o.first] && o.second.target != node.id(); }) != 0;
 }
@@ -244,6 +252,12 @@ void SlotOwnership::Take(uint16_t slot) {
     slots_.in_transit.Add(owner->id(), taken, now() + kAssignMs);
   }
   SetOverride(slot, self()->id(), kAssignMs);
+}
+
+void SlotOwnership::TakeImported(uint16_t slot) {
+  const Node* const source = table_.Find(own_.importing().at(slot));
+  Take(slot);
+  if (source != nullptr && !ToSet(source->record().claims)[slot]) slots_.overrides.at(slot).source = source->id();
 }
 
 bool SlotOwnership::OnTopologyApplied(uint64_t version) {

@@ -44,6 +44,8 @@ class SlotOwnership : private SlotOwnershipParts {
   void GiveUp(const SlotSet& slots, std::vector<Waiting> waiting);
   // Claims a slot as CLUSTER SETSLOT NODE does, and ends its import.
   void Take(uint16_t slot);
+  // The same for a slot that is being imported, when the operator says that its keys have arrived.
+  void TakeImported(uint16_t slot);
   // Returns whether a release of slots has completed.
   bool OnTopologyApplied(uint64_t version);
   // Before `record` replaces that of `node`.

@@ -150,7 +150,7 @@ void SlotCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c, bool
   if (c.keys_in_slot == 0) own_.StopMigrating(c.slot);
   if (node->self) {
     if (!imported && !mine) OutrankFormerOwner(SlotSet().set(c.slot), formed);
-    ownership_.Take(c.slot);
+    imported && !mine ? ownership_.TakeImported(c.slot) : ownership_.Take(c.slot);
     return own_.WaitReplicated(request, c);
   }
   ownership_.SetOverride(c.slot, node->id(), kAssignMs);

@@ -25,6 +25,10 @@ struct SlotMap {
     uint64_t epoch;
     int64_t until_ms;
     int64_t since_ms;
+    // These are set if this node has imported the slot before it learned that the source had claimed it. Claims up to
+    // the source's epoch precede the import, and so may all claims while that epoch is unknown.
+    NodeId source = {};
+    std::optional<uint64_t> source_epoch = {};
   };
 
   SlotSet Of(const Node& node) const { return WithOwner(node.index); }

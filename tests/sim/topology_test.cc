@@ -74,6 +74,30 @@ TEST_P(MovingSlots, HaveAnOwnerInEveryViewInAnyOrderOfMessages) {
 
 INSTANTIATE_TEST_SUITE_P(Primaries, MovingSlots, testing::Values(3, 10));
 
+TEST(ImportedSlot, StaysWithTheTargetThatLearnsOfEarlierClaimsLate) {
+  constexpr uint16_t kSlot = 7;
+  constexpr int kSource = 1, kTarget = 4;  // The target has the highest epoch, so it needs no majority for a new one.
+  World world(1, WithNodeTimeout(15'000));
+  world.AddCluster(5, 0);
+  world.Run(5000);
+  const auto set = [&](int n, SetSlotKind kind, int peer) {
+    ASSERT_EQ(RunCommand(&world, n, bus::SetSlotCommand{kSlot, kind, world.id(peer), 0, 0}), "OK");
+  };
+  for (int n = 0; n < kTarget; ++n) world.Cut(n, kTarget);
+  MoveSlot(&world, kSlot, 0, 2, /*source_first=*/false);
+  MoveSlot(&world, kSlot, 2, kSource, /*source_first=*/false);
+  set(kTarget, SetSlotKind::kImporting, kSource);
+  set(kSource, SetSlotKind::kMigrating, kTarget);
+  set(kTarget, SetSlotKind::kNode, kTarget);
+  world.Heal();
+  world.Run(10'000);
+  set(kSource, SetSlotKind::kNode, kTarget);
+  world.Run(40'000);
+  EXPECT_TRUE(world.topology(kTarget)->Owns(kSlot)) << world.Trace();
+  EXPECT_EQ(world.Disagreement(), "");
+  EXPECT_EQ(world.failure(), "");
+}
+
 TEST(SlotsInTransit, IncludeTheLastSlotOfTheSource) {
   for (uint64_t seed = 1; seed <= 6 && !HasFailure(); ++seed) {
     World world(seed, WithNodeTimeout(15'000));
