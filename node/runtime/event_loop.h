@@ -143,7 +143,6 @@ class EventLoop : public LoopClock {
   bool Run();
   void NotePolled() { polled_ms_.store(static_cast<int64_t>(turn_began_ms_), std::memory_order_relaxed); }
   void OnMailbox();
-  // Returns false if a message still has to wait.
   void RunHeldMessages();
   void WakeOthers();
 
