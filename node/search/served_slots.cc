@@ -34,9 +34,10 @@ std::string CurrentReignOf(const ShardHost& host) {
 ServedSlots::ServedSlots(const ShardSet& shards, const ShardRequest& request, bool writes)
     : gate_changes_(SumOfGateChanges(shards)), epoch_(SumOfOwnEpochs(shards)) {
   const std::span<ShardHost* const> hosts = shards.hosts();
-  const Routing& routing = *hosts.front()->state().gate.routing;
-  const bool uniform = std::ranges::all_of(hosts, [&routing](ShardHost* host) {
-    return host->state().gate.routing->topology() == routing.topology() && host->state().holds.frozen() == nullptr;
+  const WriteGate& gate = hosts.front()->state().gate;
+  const Routing& routing = *gate.routing;
+  const bool uniform = std::ranges::all_of(hosts, [&gate](ShardHost* host) {
+    return host->state().gate.topologies == gate.topologies && host->state().holds.frozen() == nullptr;
   });
   for (const auto& [first, end] : request.slots) {
     bool plain = uniform;

@@ -118,7 +118,7 @@ void HomeShards::ApplyTopology(bus::TopologyPtr topology, bool refresh) {
     }
   }
   observer_->OnGateChanged(before->topology());
-  loop_->NotifyProgressLater(~LoopSet{0});
+  loop_->NotifyProgressLater(refresh ? LoopBit(loop_->index()) : ~LoopSet{0});
 }
 
 void HomeShards::ApplyGuard(const RoleGuard& guard) {
