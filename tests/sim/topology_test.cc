@@ -98,6 +98,25 @@ TEST(ImportedSlot, StaysWithTheTargetThatLearnsOfEarlierClaimsLate) {
   EXPECT_EQ(world.failure(), "");
 }
 
+TEST(ImportedSlot, HasOneOwnerAfterAnOperatorForcesItElsewhere) {
+  constexpr uint16_t kSlot = 7;
+  constexpr int kWrongSource = 1, kForced = 2, kTarget = 4;
+  World world(1, WithNodeTimeout(15'000));
+  world.AddCluster(5, 0);
+  world.Run(5000);
+  // The named source never claims the slot, so the target never learns which claims precede its import.
+  for (const auto& [node, source] : {std::pair(kTarget, kWrongSource), std::pair(kForced, kTarget)}) {
+    ASSERT_EQ(RunCommand(&world, node, bus::SetSlotCommand{kSlot, SetSlotKind::kImporting, world.id(source), 0, 0}),
+              "OK");
+    ASSERT_EQ(RunCommand(&world, node, bus::SetSlotCommand{kSlot, SetSlotKind::kNode, world.id(node), 0, 0}), "OK");
+    world.Run(3000);
+  }
+  world.Run(40'000);
+  EXPECT_TRUE(world.topology(kForced)->Owns(kSlot)) << world.Trace();
+  EXPECT_EQ(world.Disagreement(), "");
+  EXPECT_EQ(world.failure(), "");
+}
+
 TEST(SlotsInTransit, IncludeTheLastSlotOfTheSource) {
   for (uint64_t seed = 1; seed <= 6 && !HasFailure(); ++seed) {
     World world(seed, WithNodeTimeout(15'000));
