@@ -12,6 +12,9 @@ namespace {
 // The fragmentation at which writes are paced, and what they may then allocate per pass.
 uint64_t PacingBytes(uint64_t maxmemory) { return maxmemory / 28 + (uint64_t{8} << 20); }
 
+// The arena of each further loop has a partly used slab for most size classes, which no pass can free.
+constexpr uint64_t kSlackPerArena = 256 << 10;
+
 }  // namespace
 
 DefragDemand DefragDemandOf(const Config& config, uint64_t allocated, uint64_t fragmented) {
@@ -65,7 +68,7 @@ void ActiveDefrag::Work() {
   const uint64_t measurements = monitor_->measurements();
   if (!pass_.has_value() && measurements < next_measurement_) return;
   const uint64_t fragmented = monitor_->fragmented();
-  immovable_ = std::min(immovable_, fragmented);
+  immovable_ = std::min(std::max(immovable_, kSlackPerArena * (locks_->shards().loop_count() - 1)), fragmented);
   const DefragDemand demand = DefragDemandOf(config, monitor_->allocated(), fragmented - immovable_);
   if (!pass_.has_value()) {
     next_measurement_ = measurements + 1;

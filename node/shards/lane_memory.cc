@@ -11,6 +11,10 @@ namespace {
 
 // Evicting this much takes about one time slice if the keys are tiny.
 constexpr uint64_t kMostLaneExcess = 32 << 10;
+// For this long after its last eviction, a loop takes the cache to be full.
+constexpr int64_t kLaneEvictingMs = 1000;
+// jemalloc's thread cache holds 8 KiB of some size classes, and is half full after it has been filled or flushed.
+constexpr uint64_t kMostLaneCredit = 4 << 10;
 
 }  // namespace
 
@@ -28,6 +32,7 @@ void LaneMemory::Charge(ShardLane& lane) {
   const int64_t grown = lane.growth() - growth_before_write_;
   growth_before_write_ += grown;  // A blocked pop that the write serves is not admitted separately.
   allowance_ -= grown;
+  credit_ -= grown;
   wrote_large_value_ |= grown > static_cast<int64_t>(kMostLaneExcess);
   if (lane.unpublished_bytes() * shards_.count() * shards_.loop_count() <=
       loop_.config().maxmemory / MemoryLimit::kUnseen)
@@ -52,24 +57,44 @@ bool LaneMemory::RenewAllowance(const ShardHost& written) {
     if (used + 2 * unseen > limit) return false;
     allowed = unseen / loops;
   } else if (used <= limit) {
-    allowed = std::max((limit - used) / loops, std::min(limit - used, spare));
+    const uint64_t free = limit - used;
+    if (loop_.now_mono_ms() < evicting_until_ms_ && free < std::min(spare * loops, unseen)) {
+      allowed = RenewCredit(spare, free);
+    }
+    if (allowed == 0) {
+      allowed = std::max(free / loops, std::min(free, spare));
+      credit_ = static_cast<int64_t>(allowed);
+    }
   } else {
     // Exclusive writes keep the excess below this bound, so the loop finds its way back to slot locks.
     if (after_large_write || used - limit > 2 * unseen) return false;
     const uint64_t excess = std::min(used - limit, kMostLaneExcess);
-    uint64_t freed = 0;
-    // An attempt that finds only keys below the floor has renewed the surveys for the next. One that meets the slots
-    // of other loops takes a new sample.
-    for (int attempt = 0; attempt < 3 && freed == 0; ++attempt) freed = Evict(excess + spare);
+    const uint64_t freed = Evict(excess + spare);
     if (freed == 0) return false;
     allowed = freed - std::min(freed, excess);
+    credit_ = static_cast<int64_t>(allowed);
   }
   allowance_ = static_cast<int64_t>(allowed);
   allowed_in_period_ = locks_.periods();
   return true;
 }
 
+uint64_t LaneMemory::RenewCredit(uint64_t spare, uint64_t free) {
+  const uint64_t freed = credit_ > 0 ? 0 : Evict(std::min(spare, kMostLaneCredit));
+  credit_ += static_cast<int64_t>(freed);
+  return std::min<uint64_t>(std::max<int64_t>(credit_, 0), free + freed);
+}
+
 uint64_t LaneMemory::Evict(uint64_t bytes) {
+  uint64_t freed = 0;
+  // An attempt that finds only keys below the floor has renewed the surveys for the next. One that meets the slots of
+  // other loops takes a new sample.
+  for (int attempt = 0; attempt < 3 && freed == 0; ++attempt) freed = TryEvict(bytes);
+  if (freed != 0) evicting_until_ms_ = loop_.now_mono_ms() + kLaneEvictingMs;
+  return freed;
+}
+
+uint64_t LaneMemory::TryEvict(uint64_t bytes) {
   const auto surveyed = [this](ShardHost* host) { return IsSurveyed(host, loop_.config()); };
   if (!home_.LeadsShard() || !std::ranges::all_of(shards_.hosts(), surveyed) || !PlanEviction(shards_, bytes, &plan_))
     return 0;

@@ -4,6 +4,9 @@
 // usage whenever it enters shared mode, and allows itself a part of the free memory. In a full cache it evicts for its
 // own writes, from all storage shards. Refusals, waits and a large excess are left to MemoryLimit and the exclusive
 // lock.
+//
+// A loop that evicts leaves the memory that other loops have just freed to them. Each loop then reuses what it frees,
+// through the allocator's thread cache. Otherwise the data would move between the loops' arenas, and fragment them.
 #ifndef SKEIN_NODE_SHARDS_LANE_MEMORY_H_
 #define SKEIN_NODE_SHARDS_LANE_MEMORY_H_
 
@@ -31,8 +34,11 @@ class LaneMemory {
   bool Admit(ShardLane& lane);
   void Charge(ShardLane& lane);
   bool RenewAllowance(const ShardHost& written);
+  // Evicts if the loop has used up what it has freed. Returns how much of that it may still use.
+  uint64_t RenewCredit(uint64_t spare, uint64_t free);
   // These return the bytes that they have freed.
   uint64_t Evict(uint64_t bytes);
+  uint64_t TryEvict(uint64_t bytes);
   uint64_t EvictFrom(ShardLane& lane, uint64_t bytes);
 
   EventLoop& loop_;
@@ -44,6 +50,8 @@ class LaneMemory {
   int64_t allowance_ = 0;           // by how much the data may grow before the next check
   uint64_t allowed_in_period_ = 0;  // see SharedLocks::periods
   int64_t growth_before_write_ = 0;
+  int64_t credit_ = 0;  // what the loop has evicted for its own writes, less what they have added
+  int64_t evicting_until_ms_ = 0;
   bool wrote_large_value_ = false;  // since the last check
 };
 

@@ -1,15 +1,18 @@
 """Resident memory stays near maxmemory when value sizes change, and returns to the system after deletions."""
 
+import itertools
 import os
 import pathlib
+import random
 import subprocess
 from collections.abc import Callable
 
 import pytest
 
+import resp
 import sanitizers
 from conftest import skein_only
-from support import clusters, harness
+from support import clusters, harness, placement
 from support.memory_use import memory_cgroup, peak
 from support.waits import poll_until
 
@@ -225,3 +228,20 @@ def test_small_values_of_every_type_are_defragmented(make_node: MakeNode, kind: 
     node.call("CONFIG", "SET", "activedefrag", "yes")
     node.await_condition(lambda: memory("allocator_frag_bytes") < before + size / 12, "stays fragmented", 30, 0.2)
     assert node.call("DEBUG", "DIGEST") == digest
+
+
+def test_a_cache_that_one_loop_filled_is_not_fragmented_by_the_writes_of_others(make_node: MakeNode) -> None:
+    limit, loops, size, batch = 64 * MIB, 8, 200, 40
+    node = cache(make_node, limit, client_loops=loops, activedefrag="no").start()
+    node.await_state("ok")
+    keys = itertools.count(10 ** 9)
+
+    def fragmentation_after_writes(writers: list[resp.Client]) -> int:
+        for client in random.Random(1).choices(writers, k=limit // size // batch):
+            assert set(client.pipeline([("SET", next(keys), size * "x") for _ in range(batch)])) == {b"OK"}
+        return int(node.info("memory")["allocator_frag_bytes"])
+
+    with placement.spread_clients(node, loops) as clients:
+        before = fragmentation_after_writes(clients[:1])
+        assert int(node.info("stats")["evicted_keys"]) > 0
+        assert fragmentation_after_writes(clients[1:]) - before < limit // 12
