@@ -135,6 +135,7 @@ absl::Status RunEvents(const Arguments& arguments, Output& output) {
   const Words request(words.begin(), words.end());
   ASSIGN_OR_RETURN(const std::vector<Address> seeds, Address::ParseList(arguments.operands()[0]));
   ASSIGN_OR_RETURN(Access access, ReadAccess(arguments, Side::kTarget));
+  access.awaits_new_nodes = arguments.Has("--follow");
   // A silent node must not delay the news of its own failure.
   if (arguments.Has("--follow")) access.connect_timeout = access.timeout = kStatusTimeout;
   ASSIGN_OR_RETURN(Cluster cluster, Cluster::OpenAny(seeds, access));

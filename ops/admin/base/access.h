@@ -46,6 +46,9 @@ struct Access {
   std::shared_ptr<Identities> identities;
   // If this list is not empty, each connection is a tunnel through the proxy-port at one of these addresses.
   std::vector<Address> tunnels = {};
+  // A node that replaces a member lacks the cluster's users until it has joined. With this set, a refused login is a
+  // temporary error unless the other members refuse it too.
+  bool awaits_new_nodes = false;
 };
 
 enum class Side : uint8_t {

@@ -72,6 +72,23 @@ absl::Status Authenticate(Connection& connection, const Access& access) {
                                     (cause.empty() ? "" : " The password that was given " + cause + "."));
 }
 
+// Whether the refusal of a login at `address` stands for the whole cluster: no other member accepts the login, and one
+// refuses it too, if there are any.
+bool IsRefusedByCluster(const Address& address, Access access) {
+  constexpr size_t kMostAsked = 8;
+  if (access.identities == nullptr || access.identities->cluster_id().empty()) return true;
+  access.awaits_new_nodes = false;
+  std::vector<Address> others = access.identities->OthersThan(address);
+  others.resize(std::min(others.size(), kMostAsked));
+  bool refused = others.empty();
+  for (const Address& other : others) {
+    const absl::Status login = Connection::Open(other, access).status();
+    if (login.ok()) return false;
+    refused |= absl::IsUnauthenticated(login);
+  }
+  return refused;
+}
+
 }  // namespace
 
 bool IsConnectionRefused(const absl::Status& status) {
@@ -88,6 +105,13 @@ Connection::~Connection() {
 }
 
 absl::StatusOr<std::unique_ptr<Connection>> Connection::Open(const Address& address, const Access& access) {
+  absl::StatusOr<std::unique_ptr<Connection>> opened = Establish(address, access);
+  if (!access.awaits_new_nodes || !absl::IsUnauthenticated(opened.status()) || IsRefusedByCluster(address, access))
+    return opened;
+  return absl::UnavailableError(Message(opened.status()) + " This node may not have the cluster's users yet");
+}
+
+absl::StatusOr<std::unique_ptr<Connection>> Connection::Establish(const Address& address, const Access& access) {
   std::unique_ptr<Connection> connection(new Connection(address, access));
   bool secure = true;
   if (access.tunnels.empty()) {

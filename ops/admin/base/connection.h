@@ -60,6 +60,8 @@ class Connection final : public ReplyReader {
 
  private:
   Connection(Address address, const Access& access);
+  // Like Open, but regardless of Access::awaits_new_nodes.
+  static absl::StatusOr<std::unique_ptr<Connection>> Establish(const Address& address, const Access& access);
 
   absl::StatusOr<size_t> Fill(char* to, size_t room) override;
   absl::Status Malformed(std::string_view why) override;

@@ -77,6 +77,16 @@ absl::Status Identities::CheckClusterId(const Address& address, const std::strin
   return NotAMember(address, cluster_id);
 }
 
+std::vector<Address> Identities::OthersThan(const Address& address) const {
+  const storage::MutexLock lock(&mutex_);
+  const auto excepted = expected_.find(address);
+  std::vector<Address> others;
+  for (const auto& [other, ids] : expected_) {
+    if (excepted == expected_.end() || ids != excepted->second) others.push_back(other);
+  }
+  return others;
+}
+
 absl::Status NotAMember(const Address& address, const std::string& now_in) {
   return absl::UnavailableError(
       fmt::format("{} {}: {}", address.Text(), kWrongNode,

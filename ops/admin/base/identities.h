@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "ops/admin/base/cluster_map.h"
 #include "ops/admin/base/connection.h"
@@ -36,6 +37,9 @@ class Identities {
   absl::Status Check(const Address& address, const std::string& id) const;
   // Like Check, but for the cluster ID that the node at this address reports.
   absl::Status CheckClusterId(const Address& address, const std::string& cluster_id) const;
+
+  // The addresses of the expected nodes, except those that are also expected at `address`.
+  std::vector<Address> OthersThan(const Address& address) const;
 
   bool clustered() const { return clustered_; }
 

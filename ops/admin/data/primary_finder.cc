@@ -14,6 +14,7 @@ absl::StatusOr<Cluster> OpenFollowed(std::string_view operand, const Arguments& 
   ASSIGN_OR_RETURN(Access access, ReadAccess(arguments));
   // A primary that hangs must not keep the tool from finding its successor.
   access.timeout = std::chrono::seconds(5);
+  access.awaits_new_nodes = true;
   while (true) {
     absl::StatusOr<Cluster> cluster = Cluster::OpenAny(seeds, access, cluster_id);
     RETURN_IF_ERROR(patience.Endure(OutlastingFaults(cluster.status())));

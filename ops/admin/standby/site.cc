@@ -14,6 +14,7 @@ absl::StatusOr<SiteAddress> SiteAddress::Read(const std::string& operand, const 
   // A node that hangs must not keep the tool from its successor, but a change of shared state can take seven seconds.
   access.connect_timeout = std::chrono::seconds(2);
   access.timeout = std::chrono::seconds(8);
+  access.awaits_new_nodes = true;
   return SiteAddress{operand, std::move(seeds), std::move(access)};
 }
 
