@@ -279,6 +279,7 @@ void RunSharingUnderFaults(uint64_t seed, int* acknowledged) {
   }
   ASSERT_TRUE(cluster.Converge()) << world.failure() << cluster.protocol(0).WaitingFor();
   EXPECT_EQ(cluster.RevokeAndWait(0), absl::OkStatus());
+  ASSERT_TRUE(cluster.Converge());  // The reply does not wait for a node whose link is still down.
   cluster.CheckResults();
   for (const auto& [number, status] : cluster.results) *acknowledged += status.ok() ? 1 : 0;
 }
