@@ -129,7 +129,8 @@ def test_a_planned_failover_is_a_pause(make_node: MakeNode, entry: int) -> None:
 def test_a_failed_primary_loses_no_confirmed_write(make_node: MakeNode, fault: signal.Signals) -> None:
     nodes = proxies.form(make_node, replica_of=[0], **proxies.QUORUM)
     with connect(nodes[1]) as reader, connect(nodes[1]) as writer:
-        reader.call("SET", "b", 1)
+        # Each loop has its own link. A write that still waited for one would safely go to the new primary.
+        assert writer.call("SET", "b", 1) == b"OK" and reader.call("GET", "b") == b"1"
         with appending(nodes[1], doubts=True):
             nodes[0].freeze()
             reader.send("GET", "b")
