@@ -14,8 +14,6 @@ int64_t RankStep(int64_t timeout) { return std::clamp<int64_t>(timeout / 8, 100,
 // Time for the siblings to say how much they have.
 int64_t FirstDelay(int64_t timeout) { return std::clamp<int64_t>(timeout / 40, 10, 300); }
 int64_t RetryDelay(int64_t timeout) { return std::clamp<int64_t>(timeout / 8, 50, 1000); }
-// For how long votes are waited for.
-int64_t VotingTime(int64_t timeout) { return std::clamp<int64_t>(timeout / 2, 500, 5000); }
 // Replicas of a primary without data ask to replace it once a second.
 constexpr int64_t kDeferMs = 2500;
 // Another replica of `primary` that may stand.

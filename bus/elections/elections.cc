@@ -22,6 +22,7 @@ void Elections::OnTick() {
   readmission_.OnTick();
   confirmer_.LeaseRound();
   disk_failover_.OnTick();
+  reelection_.OnTick();
 }
 
 void Elections::OnDataPlane(const DataPlaneEvent& event) {
@@ -32,6 +33,7 @@ void Elections::OnDataPlane(const DataPlaneEvent& event) {
 void Elections::Reset() {
   transfers_.Drop();
   candidacy_.Cancel();
+  reelection_.Cancel();
   voter_.ForgetRequests();
   failover_.Reset();
   promotion_.Cancel();
@@ -62,13 +64,15 @@ Elections::Unsent Elections::BeginWrite() {
       right_.YieldTo(node->id());
     }
   }
-  return {voter_.TakeUnsent(), candidacy_.TakeEpochToSave()};
+  return {voter_.TakeUnsent(), std::max(candidacy_.TakeEpochToSave(), reelection_.TakeEpochToSave())};
 }
 
 void Elections::OnSaved(const Unsent& unsent) {
   for (const auto& [candidate, epoch] : unsent.votes) voter_.SendVote(candidate, epoch);
   commit_.SayRecordsKept();
-  if (unsent.election_epoch != 0) candidacy_.AskForVotes(unsent.election_epoch);
+  if (unsent.election_epoch == 0) return;
+  candidacy_.AskForVotes(unsent.election_epoch);
+  reelection_.AskForVotes(unsent.election_epoch);
 }
 
 void Elections::OnSaveFailed(const Unsent& unsent) {
@@ -95,7 +99,7 @@ void Elections::Publish(Topology* topology) const {
 }
 
 void Elections::FillView(proto::View* view) const {
-  view->set_election_undecided(candidacy_.open() || promotion_.pending() || promises_.HasUndecidedVote());
+  view->set_election_undecided(open_epoch() != 0 || promotion_.pending() || promises_.HasUndecidedVote());
   view->set_awaits_readmission(readmission_.pending());
 }
 
@@ -108,6 +112,7 @@ void Elections::OnOwnersChanged() {
 void Elections::OnFollow() {
   transfers_.Drop();
   candidacy_.Cancel();
+  reelection_.Cancel();
 }
 
 void Elections::Tend(Phase phase) {
@@ -134,7 +139,7 @@ bool Elections::OnMessage(Node* from, const proto::BusMessage& message) {
       voter_.OnVoteRequest(from, message.vote_request());
       return true;
     case proto::BusMessage::kVoteReply:
-      candidacy_.OnVoteReply(from, message.vote_reply());
+      if (!reelection_.OnVoteReply(*from, message.vote_reply())) candidacy_.OnVoteReply(from, message.vote_reply());
       return true;
     case proto::BusMessage::kHandOver:
       failover_.OnMessage(from, message.hand_over());

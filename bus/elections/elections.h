@@ -17,6 +17,7 @@
 #include "bus/elections/own_electorate.h"
 #include "bus/elections/readmission.h"
 #include "bus/elections/record_commit.h"
+#include "bus/elections/reelection.h"
 #include "bus/elections/slot_transfers.h"
 #include "bus/elections/voter.h"
 #include "bus/elections/voting_rules.h"
@@ -108,7 +109,7 @@ class Elections final : public OwnershipProtocol,
   void FillView(proto::View* view) const;
   bool FailoverInProgress() const { return promotion_.pending() || candidacy_.active() || failover_.requested(); }
   // The epoch of an election that this node may still win, or 0.
-  uint64_t open_epoch() const { return candidacy_.open() ? candidacy_.epoch() : 0; }
+  uint64_t open_epoch() const { return candidacy_.open() ? candidacy_.epoch() : reelection_.open_epoch(); }
   // This primary has paused writes for a manual failover.
   bool freezing() const { return failover_.freezing(); }
   uint64_t StalledMs() const { return disk_failover_.StalledMs(); }
@@ -152,6 +153,8 @@ class Elections final : public OwnershipProtocol,
   ManualFailover failover_{&table_,     &electorate_,     &right_, &lease_,  &own_,  &data_, &promotion_,
                            &candidacy_, &own_electorate_, &stats_, &random_, clock_, &out_};
   DiskFailover disk_failover_{{Component(&table_, clock_, &out_), own_, data_, disk_, groups_, gossip_, failover_}};
+  Reelection reelection_{
+      {Component(&table_, clock_, &out_), electorate_, own_, epochs_, promises_, right_, lease_, rules_, failover_}};
   Voter voter_{&table_, &electorate_, &promises_, &own_,    &slots_,     &data_,   &disk_,  &dirty_, &epochs_,
                &rules_, &candidacy_,  &failover_, &commit_, &ownership_, &gossip_, &stats_, clock_,  &out_};
   SlotTransfers transfers_{&table_,     &lease_, &own_,      &slots_,  &disk_,           &status_,    &dirty_, &epochs_,

@@ -70,7 +70,7 @@ proto::VoteRefusal Voter::Judge(const AskedVote& asked, bool* wait) {
   Node* candidate = table_->Find(asked.candidate);
   if (primary == nullptr || !rules_->Replaceable(*primary)) return proto::VOTE_REFUSAL_UNKNOWN_PRIMARY;
   if (!primary->self && !electorate_->Decides(*table_->self(), primary)) return proto::VOTE_REFUSAL_NOT_A_VOTER;
-  if (candidate == nullptr || candidate->record().primary_id != asked.primary)
+  if (candidate == nullptr || (candidate != primary && candidate->record().primary_id != asked.primary))
     return proto::VOTE_REFUSAL_NOT_ITS_REPLICA;
   if (primary->record().version > asked.primary_version) {
     gossip_->SendRecords(*candidate, {primary});
@@ -93,6 +93,12 @@ proto::VoteRefusal Voter::Judge(const AskedVote& asked, bool* wait) {
     return proto::VOTE_REFUSAL_OLD_EPOCH;
   if (promises_->VotedIn(asked.epoch)) return proto::VOTE_REFUSAL_ALREADY_VOTED;
   if (promises_->VotedForAnother(asked.primary, asked.candidate)) return proto::VOTE_REFUSAL_RECENTLY_VOTED;
+  // A primary is re-elected by the voters that would confirm it.
+  if (candidate == primary) {
+    const bool unknown_voter = electorate_->Joins() && !primary->record().own_electorate;
+    if (unknown_voter || !rules_->MayVoteAbout(*primary)) return proto::VOTE_REFUSAL_NOT_A_VOTER;
+    return rules_->Withheld(*primary) ? proto::VOTE_REFUSAL_RECENTLY_VOTED : proto::VOTE_REFUSAL_NONE;
+  }
   if (primary->self && !(asked.agreed && failover_->FrozenFor(asked.candidate))) {
     return proto::VOTE_REFUSAL_PRIMARY_ALIVE;
   }
@@ -121,7 +127,8 @@ void Voter::GrantVote(const AskedVote& asked) {
   unsent_votes_.emplace_back(asked.candidate, asked.epoch);
   dirty_->lease = true;
   Node* candidate = table_->Find(asked.candidate);
-  promises_->Add(*candidate, {asked.candidate, clock_.now(), asked.epoch, stake});
+  // This promise ends when the candidate loses, so it must not replace the one on which a primary's lease rests.
+  if (asked.candidate != asked.primary) promises_->Add(*candidate, {asked.candidate, clock_.now(), asked.epoch, stake});
   out_->Note(EventKind::kElection, absl::StrCat("vote for ", Name(*candidate), " in epoch ", asked.epoch));
 }
 

@@ -119,6 +119,7 @@ class OwnState {
 
   // ---- Epochs and voters
 
+  void SetElectedEpoch(uint64_t epoch) { record_.Edit().set_elected_epoch(epoch); }
   void SetConfigEpoch(uint64_t epoch) {
     record_.Edit().set_config_epoch(epoch);
     dirty_->Mark(Dirty::kPublish | Dirty::kOwners);

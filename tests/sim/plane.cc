@@ -218,8 +218,17 @@ bool World::Accepts(int n) const {
 bool World::Holds(int n) const { return clock(n) < nodes_[n]->frozen_until; }
 
 // Once a successor has accepted writes for a slot, its predecessor does not serve the slot again with its old keys.
+// The exception is a successor that is declared failed before its victory is known (bus/ELECTIONS.md, Re-election).
 void World::CheckNotReplaced(int n) {
-  const SimNode& node = *nodes_[n];
+  SimNode& node = *nodes_[n];
+  const auto is_known_successor = [&](const auto& other) {
+    const auto given_up = [&](const bus::TopologyNode& seen) {
+      return seen.id() == other->own_id && !seen.primary && seen.fail;
+    };
+    return other->disk_group == node.disk_group && other->disk_elected_epoch > node.disk_elected_epoch &&
+           std::ranges::none_of(applied(n)->nodes, given_up);
+  };
+  if (node.replaced.any() && std::ranges::none_of(nodes_, is_known_successor)) node.replaced.reset();
   bus::SlotSet served = node.applied & ~excused_;
   if (closed_slots) served &= ~closed_slots(n);
   if ((served & node.replaced).any()) {
