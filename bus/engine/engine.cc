@@ -168,6 +168,7 @@ void EngineCore::Finish() {
   }
   if (dirty_.Has(Dirty::kPublish)) key_migrations_.FollowFailovers();
   identity_.TendCluster();
+  formation_.NoteCompletion();
   bootstrap_.Tend();
   if (!quorum_.governed()) AdvanceTransfers();
   heartbeat_only_ &= !dirty_.Has(Dirty::kPublish) && !dirty_.check_state;

@@ -187,9 +187,12 @@ void Formation::ExplainWaiting() {
   out_->Note(EventKind::kConfig, absl::StrCat("no cluster has formed: ", wait.reason, ". ", wait.remedy));
 }
 
+void Formation::NoteCompletion() {
+  if (slots_->unassigned == 0) state_.completed = own_->cluster().id;
+}
+
 void Formation::Tend(bool may_move) {
   ExplainWaiting();
-  if (slots_->unassigned == 0) state_.completed = own_->cluster().id;
   if (!MayForm() || clock_.now() < state_.next_look_ms) return;
   state_.next_look_ms = clock_.now() + Paced(kFormationLookMs);
   if (WasDecided(state_.agreed_to)) Decide(state_.agreed_to);

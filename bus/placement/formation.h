@@ -53,6 +53,8 @@ class Formation {
   void Save(proto::NodeState* state) const;
   // Call on every tick. Once every slot has an owner it calls Places::Tend(may_move).
   void Tend(bool may_move);
+  // Call at the end of every step, because a slot can lose its owner again before the next tick.
+  void NoteCompletion();
   void OnMessage(Node* from, const proto::Formation& message);
   // Records that this node serves slots. Clients may write to them, so the node no longer gives them up to join another
   // cluster.

@@ -47,6 +47,13 @@ TEST_F(Reassignment, AddSlotsOutranksAForgottenOwner) {
   EXPECT_TRUE(rig_.topology().Owns(0));
 }
 
+TEST_F(Reassignment, AnOwnerThatIsForgottenBeforeTheNextTickIsOutranked) {
+  rig_.SendRecord(member_, former_);
+  ASSERT_EQ(rig_.Do(ForgetCommand{former_.hex()}), "OK");
+  ASSERT_EQ(rig_.Do(add_), "OK");
+  EXPECT_GT(epoch(), former_.record.config_epoch());
+}
+
 TEST_F(Reassignment, SetSlotOutranksAForgottenOwner) {
   ForgetFormerOwner();
   ASSERT_EQ(rig_.Do(SetSlotCommand{0, SetSlotKind::kNode, rig_.topology().me().id(), 0}), "OK");
