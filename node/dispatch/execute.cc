@@ -46,8 +46,7 @@ bool IsQueued(const Prepared& p) {
 Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
   const bool debugging = s.st.script_debug == ScriptDebug::kRunning;
   if (!s.st.account->needs_no_check() && p.recognized() && !debugging) [[unlikely]] {
-    if (!Authorize(s, p, argv, s.queuing() && IsQueued(p) ? AclContext::kQueued : AclContext::kTopLevel))
-      return Outcome::kDone;
+    if (!Authorize(s, p, argv, s.queuing() ? AclContext::kQueued : AclContext::kTopLevel)) return Outcome::kDone;
   }
   if (storage::IsAddressSpaceLimited()) [[unlikely]] {
     if (const size_t bytes = MemoryToWrite(argv); !FitsAddressSpace(bytes)) {

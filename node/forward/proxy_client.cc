@@ -111,7 +111,7 @@ std::optional<Outcome> ProxyClient::Authorize(const Command& c) {
     s_.st.close_after_reply = true;
     return Outcome::kDone;
   }
-  const bool queued = transaction_ != nullptr && c.policy.route != Route::kTransaction;
+  const bool queued = transaction_ != nullptr;
   const std::optional<std::string> error =
       acl.Authorize(*s_.st.account, c.spec, c.argv, queued ? transaction_->db : s_.st.db,
                     queued ? AclContext::kQueued : AclContext::kTopLevel, &s_);

@@ -50,6 +50,16 @@ def test_the_entry_and_the_owner_check_the_user(make_node: MakeNode) -> None:
         assert client.at_end()
 
 
+def test_a_denied_exec_is_logged_as_part_of_its_transaction(make_node: MakeNode) -> None:
+    node = proxies.form(make_node)[0]
+    node.call("ACL", "SETUSER", "app", "on", ">word", "+multi")
+    for client in (node.client(), connect(node)):
+        with client:
+            assert client.pipeline([["AUTH", "app", "word"], ["MULTI"], ["EXEC"]])[2].code == "EXECABORT"
+    (entry,) = node.call("ACL", "LOG")
+    assert entry[:8] == [b"count", 2, b"reason", b"command", b"context", b"multi", b"object", b"exec"]
+
+
 def test_a_node_without_a_password_opens_no_other(make_node: MakeNode) -> None:
     nodes = proxies.form(make_node)
     nodes[1].call("CONFIG", "SET", "requirepass", "word")
