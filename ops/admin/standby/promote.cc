@@ -34,9 +34,10 @@ absl::Status CheckReplicasHaveSavedCopies(Site& standby) {
   if (saved.empty()) return absl::OkStatus();
   const std::vector<Address> nodes = standby.LiveNodes();
   const std::vector<absl::StatusOr<Reply>> replies = standby.CallAll(nodes, {"STANDBY", "STATUS"});
-  std::map<Address, std::string> positions;
+  std::map<Address, std::string> positions, errors;
   for (size_t i = 0; i < nodes.size(); ++i) {
     positions[nodes[i]] = replies[i].ok() ? InfoField(replies[i]->text, "positions") : "";
+    if (!replies[i].ok()) errors[nodes[i]] = " (" + std::string(replies[i].status().message()) + ")";
   }
   const ClusterMap& map = standby.cluster().map();
   for (const Node* const primary : map.Primaries()) {
@@ -44,10 +45,10 @@ absl::Status CheckReplicasHaveSavedCopies(Site& standby) {
       const auto found = positions.find(replica->address);
       if (found == positions.end() || (!found->second.empty() && found->second == positions[primary->address]))
         continue;
-      return absl::UnavailableError(
-          fmt::format("the replica {} may lack a slot that has just been copied. Let it catch up, or add "
-                      "--accept-incomplete-slots",
-                      replica->address.Text()));
+      return absl::UnavailableError(fmt::format(
+          "the replica {} may lack a slot that has just been copied{}. Let it catch up, or add "
+          "--accept-incomplete-slots",
+          replica->address.Text(), errors[errors.contains(replica->address) ? replica->address : primary->address]));
     }
   }
   return absl::OkStatus();

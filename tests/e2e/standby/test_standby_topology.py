@@ -201,6 +201,7 @@ def test_a_promotion_waits_until_the_replicas_have_a_saved_copy(
         await_that(lambda: replica.call("STANDBY", "STATUS"))
     refusal = admin("promote", at(primary), "--accept-data-loss", "--retry-for", 1, code=1)
     assert "the replica %s may lack a slot" % at(replica) in refusal
+    assert ("refused" in refusal) == bool(options), refusal
     assert saved.exists() and not writable(primary)
     disk.set()
     admin("promote", at(primary), "--accept-data-loss", *options)
