@@ -1,6 +1,8 @@
 // A replica fails after winning an election, before any other node has learned of its victory.
 #include <gtest/gtest.h>
 
+#include <memory>
+#include <set>
 #include <string>
 #include <tuple>
 
@@ -80,6 +82,29 @@ TEST_P(UnknownWinner, StaysIfTheReelectionOfThePrimaryIsUnknownToo) {
   ASSERT_TRUE(RunUntilNote(kPrimary, "re-elected")) << world_.Trace();
   Exchange(kPrimary, winner_);
   ExpectToStay(winner_, kPrimary);
+}
+
+TEST_P(UnknownWinner, DoesNotReplaceThePrimaryIfDisksAreSlow) {
+  for (int n = 0; n < world_.size(); ++n) world_.ailments(n).sync_ms = 400;
+  ExpectToStay(kPrimary, winner_);
+}
+
+TEST_P(UnknownWinner, APrimaryThatGetsNoVotesKeepsServingAndAsksLessOften) {
+  std::set<uint64_t> epochs;
+  world_.on_send = [&](int, int, bus::MessagePtr message) -> bus::MessagePtr {
+    if (!message->has_vote_request()) return message;
+    epochs.insert(message->vote_request().epoch());
+    auto refused = std::make_shared<proto::BusMessage>(*message);
+    refused->mutable_vote_request()->set_epoch(1);
+    return refused;
+  };
+  ASSERT_TRUE(world_.RunUntil(30'000, [&] { return !epochs.empty(); }));
+  EXPECT_FALSE(world_.RunUntil(100'000, [&] { return !world_.Accepts(kPrimary); })) << world_.Trace();
+  EXPECT_GE(epochs.size(), 3u);
+  EXPECT_LE(epochs.size(), 8u);
+  world_.on_send = nullptr;
+  world_.Run(130'000);
+  ExpectToStay(kPrimary, winner_);
 }
 
 INSTANTIATE_TEST_SUITE_P(Clusters, UnknownWinner,
