@@ -132,7 +132,7 @@ void AddData(std::vector<Directive>* rows) {
           Integer("storage-shards", &Config::storage_shards, 0, 256, kImmutable,
                   "Number of partitions of a new data set, each with its own tables and log; 0: one per loop but at "
                   "most 4, or only one if every write is synced. Existing data keeps its number, and a replica adopts "
-                  "its primary's."),
+                  "its primary's. Standalone and unsharded nodes always have one."),
           Integer("databases", &Config::databases, 1, 1024, kImmutable,
                   "Number of databases on a standalone node or in an unsharded cluster."),
           Integer("cluster-databases", &Config::cluster_databases, 1, 1024, kImmutable,
