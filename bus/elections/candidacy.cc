@@ -191,14 +191,15 @@ void Candidacy::AskForVotes(uint64_t epoch) {
   if (e.phase != Election::kSaving || e.epoch != epoch || primary == nullptr || primary->id() != e.primary) return;
   e.phase = Election::kVoting;
   e.asked_ms = clock_.now();
-  e.at_ms = clock_.now() + VotingTime(clock_.timeout());
+  e.at_ms = clock_.now() + e.period.Duration(clock_.timeout());
+  e.period.OnRequest(epoch, e.at_ms);
   auto m = std::make_shared<proto::BusMessage>();
   proto::VoteRequest* request = m->mutable_vote_request();
   request->set_epoch(epoch);
   request->set_primary(primary->record().bytes);
   WriteSlots(e.claims.any() ? e.claims : ToSet(primary->record().stake()), request->mutable_claim());
   for (uint64_t p : data_->positions) request->add_positions(p);
-  request->set_valid_ms(static_cast<uint32_t>(VotingTime(clock_.timeout())));
+  request->set_valid_ms(static_cast<uint32_t>(e.at_ms - e.asked_ms));
   request->set_agreed(e.agreed);
   request->set_forced(e.forced);
   for (const auto& node : table_->all()) {
@@ -216,6 +217,7 @@ void Candidacy::OnVoteReply(Node* from, const proto::VoteReply& reply) {
     if (confirms) promotion_->Confirm(*from);
     return;
   }
+  if (reply.granted()) e.period.OnVote(reply.epoch(), clock_.now());
   if (e.phase != Election::kVoting || reply.epoch() != e.epoch || clock_.now() >= e.at_ms || primary == nullptr ||
       (from != primary && !electorate_->Decides(*from, primary)) || Contains(e.granted, from->id()) ||
       Contains(e.refused, from->id())) {

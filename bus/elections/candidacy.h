@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "bus/api/engine.h"
+#include "bus/elections/voting_period.h"
 #include "bus/elections/voting_rules.h"
 #include "bus/ownership/lease.h"
 #include "bus/ownership/promises.h"
@@ -75,6 +76,7 @@ class Candidacy {
     uint32_t quorum = 0;           // the votes needed when the election started
     uint32_t rank = 0, attempts = 0;
     bool agreed = false, forced = false;
+    VotingPeriod period;
     SlotSet claims;
     std::vector<NodeId> granted, refused;
     std::vector<NodeId> confirming;  // of `granted`: their votes bind them for as long as this node's lease lasts

@@ -42,9 +42,10 @@ void Reelection::OnTick() {
 void Reelection::Stand() {
   // Voters of earlier releases refuse every attempt, and the others remember only a limited number of votes.
   constexpr storage::Backoff<int64_t> kPauseMs{1000, 3'600'000};
+  if (attempts_ == 0) period_ = VotingPeriod();
   epoch_to_save_ = epoch_ = epochs_.Max() + 1;
   epochs_.Observe(epoch_);
-  next_attempt_ms_ = now() + VotingTime(timeout()) + kPauseMs.Delay(attempts_++);
+  next_attempt_ms_ = now() + period_.Duration(timeout()) + kPauseMs.Delay(attempts_++);
   promises_.AddVote({epoch_, self()->id(), self()->id(), now(), {}});
   Note(EventKind::kElection,
        absl::StrCat("standing for re-election, because a failed replica may have been elected: epoch ", epoch_));
@@ -53,8 +54,9 @@ void Reelection::Stand() {
 
 void Reelection::AskForVotes(uint64_t epoch) {
   if (epoch != epoch_ || !MayStand()) return;
-  const int64_t voting_ms = VotingTime(timeout());
+  const int64_t voting_ms = period_.Duration(timeout());
   voting_until_ms_ = now() + voting_ms;
+  period_.OnRequest(epoch_, voting_until_ms_);
   record_version_ = self()->record().version;
   granted_.clear();
   const auto message = std::make_shared<proto::BusMessage>();
@@ -67,6 +69,7 @@ void Reelection::AskForVotes(uint64_t epoch) {
 }
 
 bool Reelection::OnVoteReply(const Node& from, const proto::VoteReply& reply) {
+  if (reply.granted()) period_.OnVote(reply.epoch(), now());
   if (reply.epoch() != epoch_ || now() >= voting_until_ms_) return false;
   if (reply.granted() && electorate_.Decides(from, self())) granted_.insert(from.id());
   const size_t votes = granted_.size() + (right_.established() ? 1 : 0);

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "bus/elections/failover.h"
+#include "bus/elections/voting_period.h"
 #include "bus/elections/voting_rules.h"
 #include "bus/ownership/lease.h"
 #include "bus/ownership/promises.h"
@@ -57,6 +58,7 @@ class Reelection : private ReelectionParts {
   uint64_t record_version_ = 0;  // of the record that the voters have been shown
   int64_t voting_until_ms_ = 0, next_check_ms_ = 0, next_attempt_ms_ = 0;
   uint32_t attempts_ = 0;  // since the last victory
+  VotingPeriod period_;
   std::set<NodeId> granted_;
 };
 

@@ -2,7 +2,6 @@
 #ifndef SKEIN_BUS_ELECTIONS_VOTING_RULES_H_
 #define SKEIN_BUS_ELECTIONS_VOTING_RULES_H_
 
-#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -19,9 +18,6 @@ namespace skein::bus {
 
 class Candidacy;
 class Readmission;
-
-// For how long a candidate waits for votes.
-inline int64_t VotingTime(int64_t timeout) { return std::clamp<int64_t>(timeout / 2, 500, 5000); }
 
 class VotingRules {
  public:
