@@ -64,8 +64,6 @@ def await_offset(primary: harness.Node, replica: harness.Node) -> None:
 def _known_difference(words: list[Any]) -> bool:
     if words[0] == "XGROUP":  # The count of entries read would overflow, and every replica rejects the result.
         return str(2**63 - 1) in words
-    if words[0] == "LREM":  # Redis 7.0 accepts this count. Later versions and Skein do not, so replication stops.
-        return str(-2**63) in words
     if {"ACKED", "MAXLEN"} <= {str(word).upper() for word in words}:  # It depends on the blocks of Redis's stream.
         return True
     # Bit commands also use these keys, and would expose the cached cardinality.

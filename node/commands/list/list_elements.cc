@@ -196,6 +196,8 @@ void RunLinsert(Call& call) {
 void RunLrem(Call& call) {
   int64_t count;
   if (!ParseInt64(call.argv[2], &count)) return call.reply->NotAnInteger();
+  // Redis 7.0 accepts this count, and removes every match.
+  if (count == std::numeric_limits<int64_t>::min() && call.caller.imported) count = 0;
   if (count == std::numeric_limits<int64_t>::min()) {
     return call.reply->Error(
         "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807");

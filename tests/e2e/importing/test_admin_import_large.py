@@ -96,6 +96,17 @@ def test_the_scan_method_leaves_a_busy_large_key_for_the_cutover(make_node: Fact
     assert tool.cut_over()["keys_verified"] == 2 and content([target]) == content([source])
 
 
+def test_an_lrem_count_that_only_redis_7_0_accepts(make_node: Factory, start_import: Factory) -> None:
+    source, target = single(make_node, "7.0"), empty_target(make_node)
+    job_queue.prepare(source)
+    source.call("RPUSH", "queue", "a", "b", "a")
+    tool = start_import(source, target)
+    tool.await_line("In sync")
+    assert source.call("LREM", "queue", -2**63, "a") == 2
+    tool.cut_over()
+    assert content([target]) == content([source])
+
+
 @pytest.mark.extras
 def test_moves_back_and_forth_are_pipelined(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), empty_target(make_node)

@@ -70,6 +70,14 @@ def test_files_load_as_they_do_in_their_server(make_node: Make, tmp_path: pathli
         assert len(random_writes.picture(node)) > 100
 
 
+def test_an_lrem_count_that_only_redis_7_0_accepts(make_node: Make, tmp_path: pathlib.Path) -> None:
+    with server("redis-7.0", tmp_path / "source") as source:
+        source.call("RPUSH", "list", "a", "b", "a")
+        assert source.call("LREM", "list", -2**63, "a") == 2
+        node = stop_and_copy(source, make_node(cluster_enabled="no", appendonly="yes")).start()
+    assert node.call("LRANGE", "list", 0, -1) == [b"b"]
+
+
 @each_peer
 def test_migrate_and_function_restore(make_node: Make, tmp_path: pathlib.Path, peer: str) -> None:
     node = make_node(cluster_enabled="no", appendonly="yes").start()
