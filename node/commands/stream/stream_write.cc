@@ -222,6 +222,9 @@ struct NewCounters {
   int64_t entries_added = -1;  // -1: it stays
 };
 
+// Up to 7.0, Redis lets XSETID move the last ID below that of a deleted entry.
+bool MayReuseDeletedIds(const Call& call) { return call.caller.imported; }
+
 bool ParseCounters(Call& call, NewCounters* c) {
   if (!ParseId(call, call.argv[2], &c->last_id)) return false;
   for (Args words = call.argv.subspan(3); !words.empty(); words = words.subspan(2)) {
@@ -230,7 +233,7 @@ bool ParseCounters(Call& call, NewCounters* c) {
       if (c->entries_added < 0) return Refuse(call, "ERR entries_added must be positive");
     } else if (words.size() > 1 && IsWord(words[0], "maxdeletedid")) {
       if (!ParseId(call, words[1], &c->max_deleted_id)) return false;
-      if (c->last_id < c->max_deleted_id) {
+      if (c->last_id < c->max_deleted_id && !MayReuseDeletedIds(call)) {
         return Refuse(call, "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
       }
     } else {
@@ -241,7 +244,7 @@ bool ParseCounters(Call& call, NewCounters* c) {
 }
 
 bool CheckCounters(Call& call, const Stream& stream, const NewCounters& c) {
-  if (c.last_id < stream.counters().max_deleted_id) {
+  if (c.last_id < stream.counters().max_deleted_id && !MayReuseDeletedIds(call)) {
     return Refuse(call, "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
   }
   if (c.last_id < stream.highest_id()) {

@@ -96,13 +96,16 @@ def test_the_scan_method_leaves_a_busy_large_key_for_the_cutover(make_node: Fact
     assert tool.cut_over()["keys_verified"] == 2 and content([target]) == content([source])
 
 
-def test_an_lrem_count_that_only_redis_7_0_accepts(make_node: Factory, start_import: Factory) -> None:
+def test_writes_that_redis_refuses_after_7_0(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node, "7.0"), empty_target(make_node)
     job_queue.prepare(source)
     source.call("RPUSH", "queue", "a", "b", "a")
+    for number in range(1, 101):
+        source.call("XADD", "s", number, "f", random.Random(number).randbytes(10_000))
     tool = start_import(source, target)
     tool.await_line("In sync")
     assert source.call("LREM", "queue", -2**63, "a") == 2
+    call_all(source, "XDEL s 99 100", "XSETID s 98", "XADD s 99 f v")
     tool.cut_over()
     assert content([target]) == content([source])
 

@@ -70,12 +70,18 @@ def test_files_load_as_they_do_in_their_server(make_node: Make, tmp_path: pathli
         assert len(random_writes.picture(node)) > 100
 
 
-def test_an_lrem_count_that_only_redis_7_0_accepts(make_node: Make, tmp_path: pathlib.Path) -> None:
-    with server("redis-7.0", tmp_path / "source") as source:
-        source.call("RPUSH", "list", "a", "b", "a")
-        assert source.call("LREM", "list", -2**63, "a") == 2
+@pytest.mark.parametrize("rewritten", [False, True])
+def test_writes_that_redis_refuses_after_7_0(make_node: Make, tmp_path: pathlib.Path, rewritten: bool) -> None:
+    with server("redis-7.0", tmp_path / "source", aof_use_rdb_preamble="no") as source:
+        for line in ("RPUSH list a b a", "LREM list %d a" % -2**63, "XADD s 9 f v", "XDEL s 9", "XSETID s 1",
+                     "XADD s 2 f v"):
+            source.call(*line.split())
+        if rewritten:
+            rewrite(source)
         node = stop_and_copy(source, make_node(cluster_enabled="no", appendonly="yes")).start()
-    assert node.call("LRANGE", "list", 0, -1) == [b"b"]
+    assert node.terminate() == 0
+    assert node.start().call("LRANGE", "list", 0, -1) == [b"b"]
+    assert node.call("XADD", "s", "2-*", "f", "v") == b"2-1" and node.call("XLEN", "s") == 2
 
 
 @each_peer
