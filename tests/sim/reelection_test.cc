@@ -6,6 +6,7 @@
 #include <string>
 #include <tuple>
 
+#include "proto/bus.pb.h"
 #include "tests/sim/world.h"
 
 namespace skein::sim {
