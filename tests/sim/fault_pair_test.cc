@@ -9,6 +9,7 @@
 #include <tuple>
 
 #include "absl/strings/str_cat.h"
+#include "tests/sanitized.h"
 #include "tests/sim/faulty_cluster.h"
 
 namespace skein::sim::outages {
@@ -131,7 +132,10 @@ INSTANTIATE_TEST_SUITE_P(Quorum, FaultPair,
 
 TEST_P(FaultPair, TheShardServesByTheDeadline) { CheckAll({0, 2500}, /*stride=*/5); }
 
-TEST_P(FaultPair, AtAnyMoment) { CheckAll({0, 60, 450, 1000, 2500, 6000}, /*stride=*/1); }
+TEST_P(FaultPair, AtAnyMoment) {
+  if (kSanitized) GTEST_SKIP() << "too slow under a sanitizer; a smaller test covers the same pairs of faults";
+  CheckAll({0, 60, 450, 1000, 2500, 6000}, /*stride=*/1);
+}
 
 }  // namespace
 }  // namespace skein::sim::outages
