@@ -2,28 +2,32 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <tuple>
 
 #include "tests/sim/world.h"
 
 namespace skein::sim {
 namespace {
 
-class SlowVoters : public testing::TestWithParam<int64_t> {};
+// The parameters are the milliseconds that a sync takes, and whether the candidate's disk is slow too.
+class SlowVoters : public testing::TestWithParam<std::tuple<int64_t, bool>> {};
 
 TEST_P(SlowVoters, ElectAReplica) {
+  const auto [sync_ms, slow_candidate] = GetParam();
   constexpr int kPrimaries = 5, kReplica = kPrimaries;
   bus::EngineOptions options;
   options.node_timeout_ms = 15'000;
   World world(1, options);
   world.AddCluster(kPrimaries, 1);
   world.Run(20'000);
-  for (int n = 0; n < kPrimaries; ++n) world.ailments(n).sync_ms = GetParam();
+  for (int n = 0; n < kPrimaries; ++n) world.ailments(n).sync_ms = sync_ms;
+  if (slow_candidate) world.ailments(kReplica).sync_ms = sync_ms;
   world.Crash(0);
   EXPECT_TRUE(world.RunUntil(90'000, [&] { return world.Accepts(kReplica); })) << world.Trace();
   EXPECT_EQ(world.failure(), "");
 }
 
-INSTANTIATE_TEST_SUITE_P(SyncMilliseconds, SlowVoters, testing::Values(1000, 2000, 3000));
+INSTANTIATE_TEST_SUITE_P(Disks, SlowVoters, testing::Combine(testing::Values(1000, 2000, 3000), testing::Bool()));
 
 }  // namespace
 }  // namespace skein::sim
