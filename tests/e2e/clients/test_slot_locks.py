@@ -52,6 +52,9 @@ def start(make_node: MakeNode, cluster: bool = False, **directives: Any) -> harn
     node = make_node(**{"client_loops": LOOPS, "busy_reply_threshold": 0, **mode, **directives}).start()
     if cluster:
         node.await_state("ok")
+        # A new cluster changes its topology once more when its state is saved, which makes commands wait for scripts.
+        with node.client() as client:
+            client.call("CLUSTER", "SAVECONFIG")
     return node
 
 
