@@ -1,8 +1,8 @@
-// Any words to any command of the string, generic and COMMAND families: each answers with exactly one well-formed
-// reply, and the log makes the same data again. In cluster mode it touches only the slot that it was routed for.
+// Sends any words to any command. Each must answer with exactly one well-formed reply, and the log must reproduce the
+// data. In cluster mode, a command must touch only the slot that it was routed for.
 //
-// An input is lines; a line's first byte chooses the command, its words are what stands between spaces
-// (but see FinishPayload).
+// Each line of an input is a command in lower case, with its arguments separated by spaces (see also FinishPayload).
+#include <algorithm>
 #include <cstdint>
 #include <cstdlib>
 #include <string>
@@ -63,12 +63,18 @@ std::vector<std::vector<std::string>> AllNames() {
   return names;
 }
 
+// A word that is no command selects one by its checksum, so that mutations reach all commands.
+std::vector<std::string> CommandFor(std::string_view word) {
+  static const auto* const names = new auto(AllNames());
+  const auto named = std::ranges::find_if(*names, [word](const auto& name) { return name.front() == word; });
+  return named != names->end() ? *named : (*names)[storage::RdbCrc64(0, word) % names->size()];
+}
+
 }  // namespace
 }  // namespace skein::node
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace skein;  // NOLINT: a program of its own
-  static const auto* const names = new auto(node::AllNames());
   std::string_view in(reinterpret_cast<const char*>(data), size);
   if (in.size() > 4096) return 0;
   node::Harness h(1, /*cluster=*/size % 4 >= 2);
@@ -80,8 +86,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const std::string_view line = in.substr(0, in.find('\n'));
     in.remove_prefix(std::min(in.size(), line.size() + 1));
     if (line.empty()) continue;
-    std::vector<std::string> words = (*names)[static_cast<unsigned char>(line[0]) % names->size()];
-    for (size_t at = 1; at <= line.size();) {
+    const std::string_view name = line.substr(0, line.find(' '));
+    std::vector<std::string> words = node::CommandFor(name);
+    for (size_t at = name.size() + 1; at <= line.size();) {
       const size_t end = std::min(line.find(' ', at), line.size());
       words.emplace_back(line.substr(at, end - at));
       node::FinishPayload(&words.back());
