@@ -161,8 +161,8 @@ def test_panels_have_data_and_alerts_fire(cluster: Nodes, render: Callable[..., 
             node.call("CONFIG", "SET", "write-commit", "memory")
         for title, queries in panels(objects).items():
             for query in queries:
-                if title in ("Age of the last backup", "Lag of the archive"):
-                    assert monitor.query(query) == [], "this cluster has neither, which must not look like an age of 0"
+                if title in ("Age of the last backup", "Lag of the archive", "Lag of this standby"):
+                    assert monitor.query(query) == [], "this cluster has none, which must not look like an age of 0"
                 else:
                     monitor.await_data(query if title not in TELL else "%s == %d" % (query, TELL[title]))
         poll_until(lambda: all(rule["health"] == "ok" for rule in monitor.rules()), PATIENCE,
