@@ -56,6 +56,7 @@ class Candidacy {
   void ForgetConfirmations() { election_.confirming.clear(); }
 
   bool active() const { return election_.phase != Election::kNone; }
+  bool awaits_votes() const { return election_.phase == Election::kVoting; }
   // Whether an election may still be won. If so, epoch() and claims() describe it.
   bool open() const { return election_.open(); }
   uint64_t epoch() const { return election_.epoch; }

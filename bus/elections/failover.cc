@@ -216,11 +216,18 @@ void ManualFailover::FreezeFor(Node* replica, uint64_t token) {
   }
   freeze_.until_ms = clock_.now() + kHandOverMs;
   freeze_.frozen = false;
-  out_->Add(FreezeWritesEffect{freeze_.until_ms});
+  FreezeWrites(freeze_.until_ms);
   out_->Note(EventKind::kRole, absl::StrCat("writes are paused: ", Name(*replica), " takes over"));
 }
 
+void ManualFailover::FreezeWrites(int64_t until_ms) {
+  out_->Add(FreezeWritesEffect{until_ms});
+  ++unanswered_freezes_;
+}
+
 void ManualFailover::OnFrozen() {
+  // The answer to an earlier freeze lacks the writes that were accepted after that freeze had expired.
+  if (unanswered_freezes_ > 0 && --unanswered_freezes_ > 0) return;
   if (freeze_.until_ms == 0 || freeze_.frozen || clock_.now() >= freeze_.until_ms) return;
   freeze_.frozen = true;
   if (const Node* replica = table_->Find(freeze_.replica); replica != nullptr) SendFrozen(*replica);
@@ -236,7 +243,7 @@ void ManualFailover::SendFrozen(const Node& replica) {
   if (freeze_.abstains || MustAbstain(replica)) {
     freeze_.abstains = true;
     freeze_.until_ms = clock_.now() + kHandOverMs;  // the replica's attempt began earlier, so it ends earlier
-    out_->Add(FreezeWritesEffect{freeze_.until_ms + lease_->duration_ms()});
+    FreezeWrites(freeze_.until_ms + lease_->duration_ms());
   }
   SendHandOver(replica, proto::HAND_OVER_FROZEN, freeze_.token);
 }
@@ -246,6 +253,11 @@ void ManualFailover::SendFrozen(const Node& replica) {
 bool ManualFailover::FreezeIsOver() const {
   if (clock_.now() < freeze_.until_ms) return false;
   return !freeze_.abstains || std::max(clock_.now(), lease_->until_ms()) >= freeze_.until_ms + lease_->duration_ms();
+}
+
+// Slow disks may still be saving votes that were requested in time. The primary's vote binds it beyond its freeze.
+bool ManualFailover::AttemptIsOver() const {
+  return clock_.now() >= by_hand_.until_ms && (by_hand_.primary_abstains || !candidacy_->awaits_votes());
 }
 
 bool ManualFailover::HasAllWrites() const {
@@ -264,7 +276,7 @@ void ManualFailover::Tend() {
     Node* primary = own_->PrimaryIn(*table_);
     if (primary == nullptr || primary->id() != by_hand_.primary || promotion_->pending()) {
       by_hand_ = ByHand();
-    } else if (clock_.now() >= by_hand_.until_ms) {
+    } else if (AttemptIsOver()) {
       out_->Note(EventKind::kRole, "manual failover timed out");
       by_hand_ = ByHand();
       candidacy_->Cancel();

@@ -27,7 +27,7 @@ namespace skein::bus {
 
 class ManualFailover {
  public:
-  // The time limit of one attempt.
+  // The time that a replica has to catch up and request votes.
   static constexpr int64_t kHandOverMs = 5000;
 
   // The pointers must outlive this object.
@@ -92,10 +92,12 @@ class ManualFailover {
   bool HasMajorityWithout(const Node& primary) const;
   bool SuccessorCanWrite(const Node& primary, bool yields) const;
   void FreezeFor(Node* replica, uint64_t token);
+  void FreezeWrites(int64_t until_ms);
   bool MustAbstain(const Node& replica) const;
   void SendFrozen(const Node& replica);
   bool FreezeIsOver() const;
   void SendHandOver(const Node& to, proto::HandOverStep step, uint64_t token, FailoverCause cause = {});
+  bool AttemptIsOver() const;
   bool HasAllWrites() const;
 
   const NodeTable* table_;
@@ -114,6 +116,7 @@ class ManualFailover {
   ByHand by_hand_;
   Freeze freeze_;
   HandOver hand_over_;
+  uint32_t unanswered_freezes_ = 0;
 };
 
 }  // namespace skein::bus

@@ -126,6 +126,31 @@ TEST(HandOver, ThePrimaryFreezesForItsReplicaOnlyAndNotForEver) {
   EXPECT_EQ(k.rig.Last<FreezeWritesEffect>()->until_mono_ms, 0);
 }
 
+// A long script can delay one loop's answer, while the other loops resume their writes.
+TEST(HandOver, ALateAnswerToAnExpiredFreezeDoesNotCountForTheNext) {
+  Cluster k(true);
+  Peer mine(7, "10.1.0.8");
+  mine.record.set_primary_id(NodeId::FromHex(k.rig.topology().me().id())->Bytes());
+  k.rig.Join(&mine);
+  BusMessage m;
+  m.mutable_hand_over()->set_step(proto::HAND_OVER_FREEZE);
+  m.mutable_hand_over()->set_token(77);
+  k.rig.Receive(m, mine.in, mine.ip);
+  for (int tick = 0; tick < 51; ++tick) {
+    k.rig.Tick(100);
+    for (Peer* peer : {&k.a, &k.b, &k.c, &mine}) Confirm(&k.rig, *peer);
+  }
+  ASSERT_EQ(k.rig.Last<FreezeWritesEffect>()->until_mono_ms, 0);
+  m.mutable_hand_over()->set_token(79);
+  k.rig.Receive(m, mine.in, mine.ip);
+  k.rig.Step(DataPlaneEvent{{60}, true, 0, true});
+  k.rig.Step(DataPlaneEvent{{90}, true, 0, true});
+  const auto sent = k.rig.Sent(BusMessage::kHandOver);
+  ASSERT_EQ(sent.size(), 1u);
+  ASSERT_EQ(sent[0]->hand_over().step(), proto::HAND_OVER_FROZEN);
+  EXPECT_EQ(sent[0]->hand_over().positions(0), 90u);
+}
+
 // With this primary there are enough to elect a successor, but too few to confirm one: not even with the primary's own
 // place, or, by force, without it.
 TEST(HandOver, NoHandOverWhereTheSuccessorCouldNotWrite) {
