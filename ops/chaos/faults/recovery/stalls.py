@@ -16,6 +16,8 @@ def _write(scene: Scene, primary: Node, stalls: list[Stall]) -> None:
     """Writes to each storage shard, and confirms that with WAIT if a replica still has a working flow for it."""
     for shard in range(ledger.storage_shards(primary)):
         working = len(scene.roles[primary]) - sum(stall.shard == shard for stall in stalls)
+        if scene.fleet.quorum:  # Starved replicas reconnect, and WAIT counts them only when all their flows work again.
+            working = 0
         scene.ledger.write_to_storage_shard(primary, shard, working)
         scene.note("WAIT %d has confirmed writes to storage shard %d" % (working, shard))
 
