@@ -8,6 +8,20 @@ namespace {
 
 using proto::BusMessage;
 
+Peer JoinReplica(Rig* rig) {
+  Peer replica(7, "10.1.0.8");
+  replica.record.set_primary_id(NodeId::FromHex(rig->topology().me().id()).value_or(NodeId()).Bytes());
+  rig->Join(&replica);
+  return replica;
+}
+
+BusMessage FreezeRequest(uint64_t token) {
+  BusMessage m;
+  m.mutable_hand_over()->set_step(proto::HAND_OVER_FREEZE);
+  m.mutable_hand_over()->set_token(token);
+  return m;
+}
+
 // This node takes over from a, which has agreed; a and b have voted for it.
 struct Agreed : Candidate {
   Agreed() {
@@ -87,9 +101,7 @@ TEST(HandOver, AFreezeThatFollowsAHoldIsAnsweredByItsOwnPositions) {
   k.r.record.set_primary_id(NodeId::FromHex(k.rig.topology().me().id())->Bytes());
   k.r.record.set_version(9);
   k.rig.SendRecord(k.b, k.r);
-  BusMessage m;
-  m.mutable_hand_over()->set_step(proto::HAND_OVER_FREEZE);
-  m.mutable_hand_over()->set_token(77);
+  const BusMessage m = FreezeRequest(77);
   const size_t before = k.rig.effects.size();
   k.rig.Receive(m, k.r.in, k.r.ip);
   ASSERT_TRUE(k.Holds());
@@ -102,12 +114,8 @@ TEST(HandOver, AFreezeThatFollowsAHoldIsAnsweredByItsOwnPositions) {
 
 TEST(HandOver, ThePrimaryFreezesForItsReplicaOnlyAndNotForEver) {
   Cluster k(true);
-  Peer mine(7, "10.1.0.8");
-  mine.record.set_primary_id(NodeId::FromHex(k.rig.topology().me().id())->Bytes());
-  k.rig.Join(&mine);
-  BusMessage m;
-  m.mutable_hand_over()->set_step(proto::HAND_OVER_FREEZE);
-  m.mutable_hand_over()->set_token(77);
+  Peer mine = JoinReplica(&k.rig);
+  const BusMessage m = FreezeRequest(77);
   k.rig.Receive(m, k.r.in, k.r.ip);  // not its replica
   EXPECT_EQ(k.rig.Last<FreezeWritesEffect>(), nullptr);
   size_t before = k.rig.effects.size();
@@ -126,23 +134,39 @@ TEST(HandOver, ThePrimaryFreezesForItsReplicaOnlyAndNotForEver) {
   EXPECT_EQ(k.rig.Last<FreezeWritesEffect>()->until_mono_ms, 0);
 }
 
+// No vote stops a primary that abstains from writing again after its pause.
+TEST(HandOver, VotesCountAfterThePauseUnlessThePrimaryAbstains) {
+  for (const bool abstains : {false, true}) {
+    Candidate k;
+    ASSERT_EQ(k.rig.Do(FailoverCommand{FailoverKind::kAgreed}), "OK");
+    BusMessage frozen = *k.rig.Sent(BusMessage::kHandOver).at(0);
+    frozen.mutable_hand_over()->set_step(proto::HAND_OVER_FROZEN);
+    frozen.mutable_hand_over()->add_positions(100);
+    frozen.mutable_hand_over()->set_abstains(abstains);
+    for (int tick = 0; tick < 51; ++tick) {
+      if (tick == 49) k.rig.Receive(frozen, k.a.in, k.a.ip);
+      k.rig.PersistAll();
+      k.rig.Tick(100);
+      for (Peer* peer : {&k.a, &k.b, &k.c}) Confirm(&k.rig, *peer);
+    }
+    ASSERT_NE(k.Asked(0), 0u);
+    for (Peer* voter : {abstains ? &k.c : &k.a, &k.b}) k.Vote(voter->in, k.Asked(0), voter->ip);
+    EXPECT_EQ(k.Won(), !abstains);
+  }
+}
+
 // A long script can delay one loop's answer, while the other loops resume their writes.
 TEST(HandOver, ALateAnswerToAnExpiredFreezeDoesNotCountForTheNext) {
   Cluster k(true);
-  Peer mine(7, "10.1.0.8");
-  mine.record.set_primary_id(NodeId::FromHex(k.rig.topology().me().id())->Bytes());
-  k.rig.Join(&mine);
-  BusMessage m;
-  m.mutable_hand_over()->set_step(proto::HAND_OVER_FREEZE);
-  m.mutable_hand_over()->set_token(77);
+  Peer mine = JoinReplica(&k.rig);
+  const BusMessage m = FreezeRequest(77);
   k.rig.Receive(m, mine.in, mine.ip);
   for (int tick = 0; tick < 51; ++tick) {
     k.rig.Tick(100);
     for (Peer* peer : {&k.a, &k.b, &k.c, &mine}) Confirm(&k.rig, *peer);
   }
   ASSERT_EQ(k.rig.Last<FreezeWritesEffect>()->until_mono_ms, 0);
-  m.mutable_hand_over()->set_token(79);
-  k.rig.Receive(m, mine.in, mine.ip);
+  k.rig.Receive(FreezeRequest(79), mine.in, mine.ip);
   k.rig.Step(DataPlaneEvent{{60}, true, 0, true});
   k.rig.Step(DataPlaneEvent{{90}, true, 0, true});
   const auto sent = k.rig.Sent(BusMessage::kHandOver);
@@ -171,15 +195,11 @@ TEST(HandOver, NoHandOverWhereTheSuccessorCouldNotWrite) {
   k.rig.SendRecord(k.b, k.c);
   ASSERT_EQ(k.rig.Do(AddSlotsCommand{{{12000, 16383}}}), "OK");  // one of four
   k.Settle();
-  Peer mine(7, "10.1.0.8");
-  mine.record.set_primary_id(NodeId::FromHex(k.rig.topology().me().id())->Bytes());
-  k.rig.Join(&mine);
+  Peer mine = JoinReplica(&k.rig);
   k.Fail(k.a);
   k.Fail(k.b);
   EXPECT_TRUE(k.rig.Do(HandOverCommand{}).starts_with("ERR too few primaries are reachable"));
-  BusMessage m;
-  m.mutable_hand_over()->set_step(proto::HAND_OVER_FREEZE);
-  m.mutable_hand_over()->set_token(77);
+  const BusMessage m = FreezeRequest(77);
   size_t before = k.rig.effects.size();
   k.rig.Receive(m, mine.in, mine.ip);
   EXPECT_EQ(k.rig.Last<FreezeWritesEffect>(), nullptr);
@@ -191,9 +211,7 @@ TEST(HandOver, NoHandOverWhereTheSuccessorCouldNotWrite) {
 TEST(HandOver, AStoppingPrimaryHandsOverOrSaysWhyNot) {
   Cluster k(true);
   EXPECT_EQ(k.rig.Do(HandOverCommand{}), "ERR no replica can take over");
-  Peer mine(7, "10.1.0.8");
-  mine.record.set_primary_id(NodeId::FromHex(k.rig.topology().me().id())->Bytes());
-  k.rig.Join(&mine);
+  Peer mine = JoinReplica(&k.rig);
   size_t before = k.rig.effects.size();
   uint64_t request = k.rig.Command(HandOverCommand{});
   ASSERT_EQ(k.rig.Sent(BusMessage::kHandOver, before).size(), 1u);
@@ -228,9 +246,7 @@ TEST(HandOver, AStoppingPrimaryHandsOverToTheReplicaThatHasMost) {
 
 TEST(HandOver, AStoppingPrimaryDoesNotWaitForAReplicaThatHasGone) {
   Cluster k(true);
-  Peer mine(7, "10.1.0.8");
-  mine.record.set_primary_id(NodeId::FromHex(k.rig.topology().me().id())->Bytes());
-  k.rig.Join(&mine);
+  Peer mine = JoinReplica(&k.rig);
   const uint64_t request = k.rig.Command(HandOverCommand{});
   k.rig.Tick();
   EXPECT_EQ(k.rig.ReplyTo(request), nullptr);
