@@ -102,7 +102,7 @@ void Checkpoint(Chain& chain, Lsn lsn, UnixMillis time, UnixMillis seen = 0, con
   message.positions = {"position:" + std::to_string(lsn)};
   message.clock_stepped = seen != 0;
   const UnixMillis segment = chain.SegmentTime();
-  chain.NoteCheckpoint(message, flushes, seen);
+  chain.NoteCheckpoint(message, flushes, seen != 0 ? seen : time);
   chain = Chain::Parse(chain.Text()).value();
   EXPECT_GT(chain.SegmentTime(), segment);
 }
@@ -166,6 +166,43 @@ TEST(Timeline, ARepeatedTimeMeansItsLastOccurrence) {
   Checkpoint(chains[0], 300, 60'000);
   EXPECT_EQ(Timeline(chains).Restorable(), (std::vector<Period>{{10, 60'000}}));
   EXPECT_EQ(Timeline(chains).Plan(55'000).value()[0].floors[0], 200u);
+}
+
+// Notes the first checkpoint of a new feed, which cannot notice a step. The follower's clocks both show `now`.
+void Reconnect(Chain& chain, Lsn lsn, UnixMillis time, UnixMillis now) {
+  FeedMessage message;
+  message.time = time;
+  message.positions = {"position:" + std::to_string(lsn)};
+  message.asked = message.arrived = SteadyTime(std::chrono::milliseconds(now));
+  chain.NoteCheckpoint(message, {}, now);
+}
+
+TEST(Timeline, ASuccessorWhoseClockIsFarAheadLeavesAGap) {
+  const auto restorable = [](UnixMillis pause, UnixMillis ahead) {
+    std::vector<Chain> chains = {ChainOf("a", {10, 90'000}, "0-16383")};
+    Reconnect(chains[0], 200, 100'000, 100'000);
+    Reconnect(chains[0], 300, 100'000 + pause + ahead, 100'000 + pause);
+    return Timeline(chains).Restorable();
+  };
+  EXPECT_EQ(restorable(1000, 60'000), (std::vector<Period>{{10, 100'000}, {161'000, 161'000}}));
+  EXPECT_EQ(restorable(1000, 1500), (std::vector<Period>{{10, 102'500}}));
+  EXPECT_EQ(restorable(600'000, 5000), (std::vector<Period>{{10, 705'000}}));
+}
+
+TEST(Timeline, AClockThatIsCorrectedWhileTheFollowerIsStoppedKeepsTheEarlierTimes) {
+  for (const UnixMillis pause : {1000, 900'000}) {
+    std::vector<Chain> chains = {ChainOf("a", {10, 1'000'000}, "0-16383")};
+    Checkpoint(chains[0], 200, 10'000, 1'000'000);
+    Reconnect(chains[0], 300, 1'000'000 + pause, 1'000'000 + pause);
+    EXPECT_EQ(Timeline(chains).Plan(500'000).value()[0].ceilings[0], 100u) << pause;
+  }
+}
+
+TEST(Timeline, APauseWhileAClockRepeatsTimesIsNoStep) {
+  std::vector<Chain> chains = {ChainOf("a", {10, 1'000'000}, "0-16383")};
+  Checkpoint(chains[0], 200, 10'000, 1'000'000);
+  Reconnect(chains[0], 300, 70'000, 1'060'000);
+  EXPECT_EQ(Timeline(chains).Restorable(), (std::vector<Period>{{10, 70'000}}));
 }
 
 TEST(Timeline, AChainFromTheFutureYieldsToALaterOne) {

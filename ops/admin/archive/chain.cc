@@ -1,6 +1,7 @@
 #include "ops/admin/archive/chain.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <map>
 #include <random>
@@ -72,6 +73,23 @@ bool ParseChainLine(std::string_view line, Chain* chain) {
 void AddSlotOfShard(int slot, int shards, std::vector<SlotRange>* ranges) {
   if (ranges->empty() || ranges->back().last + shards != slot) ranges->push_back({slot, slot});
   ranges->back().last = slot;
+}
+
+// Whether the clock has jumped forward since the chain's last checkpoint. A feed notices that only while it is
+// connected, but a failover or a restart can change the clock too.
+bool SkipsTimes(const Chain& chain, const FeedMessage& checkpoint, UnixMillis now) {
+  constexpr UnixMillis kToleranceMs = 2 * kMinClockStepMs;
+  const UnixMillis jump = checkpoint.time - chain.until;
+  if (jump <= kToleranceMs) return false;
+  if (chain.asked) {
+    // A step makes the whole pause a gap, so a difference that is smaller than the pause does not count.
+    const UnixMillis pause = (checkpoint.arrived - *chain.asked) / std::chrono::milliseconds(1);
+    if (jump - pause > pause + kToleranceMs) return true;
+  }
+  // While a clock repeats earlier times, any skipped time would restore later data than it did before. The clock is
+  // therefore also compared with the follower's, whose difference from it is known from the last step.
+  if (std::ranges::none_of(chain.steps, [&](const ClockStep& step) { return chain.until < step.before; })) return false;
+  return checkpoint.time - now > chain.steps.back().after - chain.steps.back().seen + kToleranceMs;
 }
 
 }  // namespace
@@ -166,7 +184,9 @@ void Chain::NoteCheckpoint(const FeedMessage& checkpoint, std::vector<Flush> new
     from = checkpoint.time;
     until = from - 1;
   }
-  const bool stepped = checkpoint.clock_stepped || checkpoint.time < until - kMinClockStepMs;
+  const bool stepped =
+      checkpoint.clock_stepped || checkpoint.time < until - kMinClockStepMs || SkipsTimes(*this, checkpoint, now);
+  asked = checkpoint.asked;
   for (Flush& flush : new_flushes) {
     if (stepped) flush.time = until + 1;
     NoteFlush(flush);

@@ -29,7 +29,7 @@ struct Flush {
   std::string command;  // "FLUSHALL", "FLUSHDB 3" or "SWAPDB 0 1"
 };
 
-// The primary's clock was set between two checkpoints, or a primary with an earlier clock has taken over.
+// The primary's clock was set between two checkpoints, or a primary with a different clock has taken over.
 struct ClockStep {
   UnixMillis before = 0, after = 0;  // the times of the checkpoints before and after the step
   UnixMillis seen = 0;               // the follower's clock at the checkpoint after the step
@@ -65,6 +65,8 @@ struct Chain {
   std::vector<Flush> flushes;
   std::vector<ClockStep> steps;
   std::map<UnixMillis, DatabaseSet> whole;  // the whole databases after each of these times
+  // When this process asked for the last checkpoint. It is not in the manifest, so it is empty after a restart.
+  std::optional<SteadyTime> asked;
 
   // Returns DataLoss if the manifest is damaged, and FailedPrecondition if a newer release wrote it.
   static absl::StatusOr<Chain> Parse(std::string_view text);

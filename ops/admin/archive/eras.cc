@@ -21,7 +21,12 @@ bool WasUndone(const Era& era) {
     const Period period = WholeEra(*era.chain, index).period;
     return period.until - period.from;
   };
-  return std::abs(era.opening()->size() + era.closing()->size()) < std::abs(era.opening()->size()) / 2 &&
+  const auto undoes = [size = era.opening()->size()](UnixMillis by) {
+    return std::abs(size + by) < std::abs(size) / 2;
+  };
+  // A step that happened while the follower was away includes that pause, which the follower's own clock excludes.
+  const UnixMillis pause = era.closing()->seen - era.opening()->seen - length(era.index);
+  return (undoes(era.closing()->size()) || undoes(era.closing()->size() - pause)) &&
          length(era.index) < length(era.index - 1) + length(era.index + 1);
 }
 

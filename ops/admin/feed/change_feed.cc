@@ -212,6 +212,7 @@ void ChangeFeed::TimeCheckpoint(FeedMessage* checkpoint) {
     all = {std::max(all.latest, times.latest), all.went_back || times.went_back};
   }
   checkpoint->asked = asked_;
+  checkpoint->arrived = now;
   checkpoint->clock_stepped = clock_.Stepped(checkpoint->time, asked_, now, all.latest) || all.went_back;
   // The next call reports a broken connection.
   if (!timed_request_ && now - asked_ >= std::chrono::seconds(1)) RequestCheckpoint().IgnoreError();

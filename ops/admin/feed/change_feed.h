@@ -45,6 +45,7 @@ struct FeedMessage {
   std::vector<std::pair<std::string, std::vector<SlotRange>>> changes;
   std::vector<std::string> positions;
   SteadyTime asked;            // The checkpoint covers everything that was logged before this time.
+  SteadyTime arrived;          // The checkpoint's `time` was read between `asked` and this time.
   bool clock_stepped = false;  // The primary's clock has been set since the feed's previous checkpoint.
 };
 
@@ -84,7 +85,7 @@ class ChangeFeed {
   absl::StatusOr<FeedMessage> Receive();
   absl::StatusOr<FeedMessage> Interpret(Reply reply) const;
   absl::Status Malformed() const;
-  // Sets `asked` and `clock_stepped`, and asks for another checkpoint once per second to keep them precise.
+  // Sets `asked`, `arrived` and `clock_stepped`, and asks for another checkpoint once per second to keep them precise.
   void TimeCheckpoint(FeedMessage* checkpoint);
 
   std::unique_ptr<Connection> connection_;

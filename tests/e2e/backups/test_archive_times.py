@@ -72,6 +72,52 @@ def test_a_clock_step_hides_no_later_write(make_node: Factory, follow: Factory, 
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("restarted", ["node", "follower"])
+def test_a_clock_that_is_corrected_between_two_connections_hides_no_earlier_time(
+        make_node: Factory, follow: Factory, tmp_path: pathlib.Path, restarted: str) -> None:
+    node, place = make_node(cluster_enabled="no", appendonly="yes"), tmp_path / "archive"
+    clock = Clock(node, tmp_path)
+    follower = follow(node.start(), place)
+    node.call("INCR", "n")
+    early = moment()
+    follower.await_archived(early)
+    node.call("INCR", "n")
+    clock.set(-7200)
+    follower.await_text("warning: the clock")
+    if restarted == "node":
+        node.terminate()
+        clock.set(0)
+        node.start()
+    else:
+        follower.stop()
+        clock.set(0)
+        follower = follow(node, place)
+    node.call("INCR", "n")
+    follower.await_archived(moment())
+    follower.stop()
+    for when, value in (early, b"1"), ("latest", b"3"):
+        restore(place, when, node)
+        assert node.call("GET", "n") == value
+
+
+@pytest.mark.slow
+def test_the_times_that_a_restarted_primary_skips_are_a_gap(make_node: Factory, follow: Factory,
+                                                            tmp_path: pathlib.Path) -> None:
+    node, place = make_node(cluster_enabled="no", appendonly="yes"), tmp_path / "archive"
+    clock = Clock(node, tmp_path)
+    follower = follow(node.start(), place)
+    node.terminate()
+    clock.set(7200)
+    node.start().call("INCR", "n")
+    skipped = moment()
+    await_that(lambda: admin_json("backups", place)["changes"][0]["clock_steps"], follower.said, TIMEOUT)
+    clock.set(0)
+    follower.await_archived(moment())
+    follower.stop()
+    assert not any(first <= skipped <= last for first, last in periods(place))
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("binary", [None, pytest.param(PREVIOUS, marks=[
     pytest.mark.upgrade, pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")])],
     ids=["same release", "previous release"])
