@@ -13,6 +13,16 @@ HEAD = """\
 
 `CLUSTER INFO` shows the cluster as one node sees it. Counters start at zero when the node starts.
 For past events, see the [timeline](timeline.md).
+
+This example starts a local cluster, and asks one node whether all slots are served:
+
+```sh
+ops/up
+redis-cli -p 7000 CLUSTER INFO | grep -E '^cluster_(state|slots_ok|known_nodes):'
+```
+
+A healthy node answers `cluster_state:ok` and `cluster_slots_ok:16384`. If the state is `fail`, read
+`cluster_fail_reason`, and run [`CLUSTER DOCTOR`](operating.md#diagnosing-problems) for advice.
 """
 
 
