@@ -111,6 +111,11 @@ class Activities:
                     self._run.send(client, name, [step for step in reads if slot_of(step) % shards == shard],
                                    Op(("BGSAVE",), (), name, sent, answered))
 
+    def _call(self, *words: Any) -> Any:
+        """The injected pauses delay this command as much as those of the load, by seconds on a busy machine."""
+        with self._node.client(TIMEOUT) as client:
+            return client.call(*words)
+
     def _serve_blocked_client(self) -> None:
         """Neither the pusher's next command nor the pops of the load get the element."""
         key = self._run.keys.awaited
@@ -123,19 +128,19 @@ class Activities:
 
     def _switch_active_expiry(self) -> None:
         """While it is off, commands find the expired keys."""
-        self._node.call("DEBUG", "SET-ACTIVE-EXPIRE", self._run.now() % 2)
+        self._call("DEBUG", "SET-ACTIVE-EXPIRE", self._run.now() % 2)
 
     def _toggle(self) -> None:
-        enabled = self._node.call("CONFIG", "GET", "slot-locks")[1] == b"yes"
-        self._node.call("CONFIG", "SET", "slot-locks", "no" if enabled else "yes")
+        enabled = self._call("CONFIG", "GET", "slot-locks")[1] == b"yes"
+        self._call("CONFIG", "SET", "slot-locks", "no" if enabled else "yes")
 
     def _save(self) -> None:
         sent = self._run.now()
-        self._node.call("BGSAVE")
+        self._call("BGSAVE")
         persistence.await_idle(self._node, TIMEOUT)
         self._snapshots.append((sent, self._run.now(), (self._node.folder / "dump.rdb").read_bytes()))
         if self._scenario.aof:
-            self._node.call("BGREWRITEAOF")
+            self._call("BGREWRITEAOF")
             persistence.await_idle(self._node, TIMEOUT)
             assert self._node.info("persistence")["aof_last_bgrewrite_status"] == "ok"
 
