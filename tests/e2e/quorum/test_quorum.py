@@ -1,5 +1,6 @@
 """write-commit quorum: what replies wait for, who is elected, and when a shard stops."""
 
+import re
 import resource
 import shutil
 import signal
@@ -12,7 +13,7 @@ from conftest import skein_only
 from support import clusters, harness, scaled
 from support.quorum import (PATIENT, MakeNode, await_in_sync, await_value, await_verified, await_writable,
                             cut_replication, field, form)
-from support.replicas import replication
+from support.replicas import caught_up, replication
 from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.slow]
@@ -235,9 +236,18 @@ def test_planned_failovers_and_a_rolling_restart_give_no_error(make_node: MakeNo
         await_in_sync(node.start(), other)
 
 
+def await_time_record(primary: harness.Node, value: bytes) -> None:
+    """A primary appends a time record within a second of a write, and then nothing more until the next write."""
+    (log,) = (log for log in primary.folder.glob("appendonlydir/shard-*/incr.*.aof") if value in log.read_bytes())
+    await_that(lambda: re.search(rb"(?s)\x03\0{3}.{20}\0{8}", log.read_bytes().rpartition(value)[2]))
+
+
 def test_a_read_that_cannot_be_confirmed_does_not_prevent_a_planned_failover(make_node: MakeNode) -> None:
     primary, replica, silent = form(make_node, 1, 2, 0, **PATIENT)
     primary.call("SET", "b", "kept")
+    await_time_record(primary, b"kept")  # The failover would wait for any record that the frozen replica lacks.
+    caught_up(primary, silent)
+    assert primary.call("GET", "b") == b"kept"
     silent.freeze()
     with primary.client() as reader:
         reader.send("GET", "b")
