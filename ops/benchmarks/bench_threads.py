@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import os
+import statistics
 import tempfile
 import time
 from typing import Callable, NamedTuple, Sequence
@@ -163,7 +164,8 @@ def measure(contestants: Sequence[servers.Server], figure: str, load: Load, opti
         if server.info("errorstats") != before:
             raise RuntimeError("%s answers with errors: %s" % (server.name, server.info("errorstats")))
     compared = bench_peers.compare_figure(runs, figure, more_is_better=figure == RATE)
-    others = {other: bench_peers.compare_figure(runs, other)["medians"] for other in runs[SKEIN][0] if other != figure}
+    others = {other: {name: statistics.median(run[other] for run in some) for name, some in runs.items()}
+              for other in runs[SKEIN][0] if other != figure}
     return {"load": load.name, "label": load.label, "figure": figure, "goal": load.goal, **compared,
             **bench_peers.first_pair(compared), "details": others}
 
