@@ -102,4 +102,4 @@ def test_cli_finds_the_biggest_keys(make_node):
         told = harness.run(["redis-cli", "-p", node.port, option]).stdout
         for kind, size in sizes.items():
             size = size if option == "--bigkeys" else r"\d{2,} bytes"
-            assert re.search(r"""Biggest +%s found '"big:%s"' has %s""" % (kind, kind, size), told), told[-1500:]
+            assert re.search(r"""Biggest +%s found '?"big:%s"'? has %s""" % (kind, kind, size), told), told[-1500:]

@@ -78,8 +78,9 @@ def test_python_client(make_cluster):
     redis = pytest.importorskip("redis")
     nodes = make_cluster(3, client_loops=2, storage_shards=2)
     listeners = []
-    for node in nodes:
-        client = redis.Redis(port=node.port, decode_responses=True)
+    # Newer versions of redis-py close the connections of a client that is garbage collected.
+    clients = [redis.Redis(port=node.port, decode_responses=True) for node in nodes]
+    for client in clients:
         listener = client.pubsub(ignore_subscribe_messages=True)
         listener.subscribe("news")
         listener.psubscribe("n?ws")

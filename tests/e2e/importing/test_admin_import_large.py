@@ -98,6 +98,8 @@ def test_the_scan_method_leaves_a_busy_large_key_for_the_cutover(make_node: Fact
 
 def test_writes_that_redis_refuses_after_7_0(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node, "7.0"), empty_target(make_node)
+    if not source.info("server")["redis_version"].startswith("7.0."):
+        pytest.skip("this system's Redis is newer than 7.0")
     job_queue.prepare(source)
     source.call("RPUSH", "queue", "a", "b", "a")
     for number in range(1, 101):

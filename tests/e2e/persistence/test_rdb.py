@@ -62,8 +62,8 @@ def test_payloads_pass_both_ways(skein, redis_peer, name):
         assert target.call("RESTORE", name, 50000, payload, "REPLACE", "IDLETIME", 1000) == b"OK"
         assert 40 < target.call("TTL", name) <= 50
         assert 1000 <= target.call("OBJECT", "IDLETIME", name) < 1100
-        # It comes back from the other side as it went.
-        assert target.call("DUMP", name)[-10:-8] == b"\x0a\0"
+        # Skein writes RDB version 10, whichever version the payload had.
+        assert skein.call("DUMP", name)[-10:-8] == b"\x0a\0"
 
 
 @pytest.mark.parametrize("times", [1, 500])

@@ -45,7 +45,7 @@ def pairs(value):
 
 
 def datadog(text):
-    info = redis.client.parse_info(text)
+    info = redis.Redis().response_callbacks["INFO"](text)
     return [(info[name]["ip"], info[name]["port"], info[name].get("offset", 0)) for name in info
             if re.match(r"^slave\d+", name) and isinstance(info[name], dict)]
 
@@ -88,7 +88,7 @@ def check_form(text):
     for _, name, value in lines(text):
         assert not ("," in value and "=" in value) or all(part.count("=") == 1 for part in value.split(",")), name
         assert re.match(r"db\d", name) is None or set(pairs(value)) >= {"keys", "expires"}
-    assert "__raw__" not in redis.client.parse_info(text)
+    assert "__raw__" not in redis.Redis().response_callbacks["INFO"](text)
 
 
 @pytest.fixture(scope="module")
