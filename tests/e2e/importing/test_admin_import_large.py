@@ -185,7 +185,9 @@ def test_the_first_write_is_repeated_unless_the_source_is_full(make_node: Factor
     tool = start_import(source, target)
     tool.await_line("In sync")
     source.call("LPOP", "queue")
-    assert tool.cut_over()["commands_repeated"] == (0 if maxmemory else 1)
+    # Above maxmemory, only Redis 7.0 refuses the transaction with which the tool reads the key.
+    refuses = maxmemory and source.info("server")["redis_version"].startswith("7.0.")
+    assert tool.cut_over()["commands_repeated"] == (0 if refuses else 1)
     assert content([target]) == content([source])
 
 
