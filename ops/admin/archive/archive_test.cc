@@ -205,6 +205,17 @@ TEST(Timeline, APauseWhileAClockRepeatsTimesIsNoStep) {
   EXPECT_EQ(Timeline(chains).Restorable(), (std::vector<Period>{{10, 70'000}}));
 }
 
+TEST(Timeline, AChainThatBeganUnderASlowClockSkipsTimesOnlyIfThatClockIsCorrected) {
+  const auto restorable = [](UnixMillis time, UnixMillis now) {
+    std::vector<Chain> chains = {ChainOf("a", {10'000, 20'000}, "0-16383")};
+    chains[0].name = NewChainName("shop", 1'010'000);
+    Reconnect(chains[0], 200, time, now);
+    return Timeline(chains).Restorable();
+  };
+  EXPECT_EQ(restorable(5'000'000, 6'000'000), (std::vector<Period>{{10'000, 5'000'000}}));
+  EXPECT_EQ(restorable(6'000'000, 6'000'000), (std::vector<Period>{{10'000, 20'000}, {6'000'000, 6'000'000}}));
+}
+
 TEST(Timeline, AChainFromTheFutureYieldsToALaterOne) {
   std::vector<Chain> chains = {ChainOf("a", {8000, 9000}, "0-16383"), ChainOf("a", {10, 20}, "0-16383")};
   chains[1].min_rank = chains[0].Rank() + 1;

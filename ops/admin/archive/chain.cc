@@ -75,6 +75,14 @@ void AddSlotOfShard(int slot, int shards, std::vector<SlotRange>* ranges) {
   ranges->back().last = slot;
 }
 
+// The follower's time in a name from NewChainName, in whole seconds.
+std::optional<UnixMillis> CreationTime(std::string_view name) {
+  if (!ClusterOfChain(name)) return std::nullopt;
+  std::string time(name.substr(kChainPrefix.size(), std::string_view("2026-03-02T04-00-00Z").size()));
+  std::replace(time.begin() + std::string_view("2026-03-02T").size(), time.end(), '-', ':');
+  return ops::ParseTime(time);
+}
+
 // Whether the clock has jumped forward since the chain's last checkpoint. A feed notices that only while it is
 // connected, but a failover or a restart can change the clock too.
 bool SkipsTimes(const Chain& chain, const FeedMessage& checkpoint, UnixMillis now) {
@@ -87,9 +95,13 @@ bool SkipsTimes(const Chain& chain, const FeedMessage& checkpoint, UnixMillis no
     if (jump - pause > pause + kToleranceMs) return true;
   }
   // While a clock repeats earlier times, any skipped time would restore later data than it did before. The clock is
-  // therefore also compared with the follower's, whose difference from it is known from the last step.
-  if (std::ranges::none_of(chain.steps, [&](const ClockStep& step) { return chain.until < step.before; })) return false;
-  return checkpoint.time - now > chain.steps.back().after - chain.steps.back().seen + kToleranceMs;
+  // therefore also compared with the follower's, whose difference from it is known from the last step, or from the
+  // chain's start. A clock that has been behind since that start may be repeating the times of an older chain.
+  const UnixMillis first_lead = chain.from - CreationTime(chain.name).value_or(chain.from);
+  const UnixMillis lead = chain.steps.empty() ? first_lead : chain.steps.back().after - chain.steps.back().seen;
+  const bool repeats = std::max(first_lead, lead) < -kToleranceMs ||
+                       std::ranges::any_of(chain.steps, [&](const auto& step) { return chain.until < step.before; });
+  return repeats && checkpoint.time - now > lead + kToleranceMs;
 }
 
 }  // namespace

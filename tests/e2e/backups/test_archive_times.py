@@ -101,6 +101,33 @@ def test_a_clock_that_is_corrected_between_two_connections_hides_no_earlier_time
 
 
 @pytest.mark.slow
+def test_a_chain_that_began_under_a_slow_clock_hides_no_earlier_time(make_node: Factory, follow: Factory,
+                                                                     tmp_path: pathlib.Path) -> None:
+    node, place = make_node(cluster_enabled="no"), tmp_path / "archive"
+    clock = Clock(node, tmp_path)
+    follower = follow(node.start(), place)
+    node.call("SET", "n", 1)
+    early = moment()
+    follower.await_archived(early)
+    follower.stop()
+    # The node has no AOF, so its chain cannot be continued after the restart.
+    node.terminate()
+    clock.set(-7200)
+    node.start().call("SET", "n", 2)
+    follow(node, place).stop()
+    assert len(list(place.glob("changes-*"))) == 2
+    clock.set(0)
+    await_that(lambda: time.time() - int(node.call("TIME")[0]) < 3600)
+    follower = follow(node, place)
+    node.call("SET", "n", 3)
+    follower.await_archived(moment())
+    follower.stop()
+    for when, value in (early, b"1"), ("latest", b"3"):
+        restore(place, when, node)
+        assert node.call("GET", "n") == value
+
+
+@pytest.mark.slow
 def test_the_times_that_a_restarted_primary_skips_are_a_gap(make_node: Factory, follow: Factory,
                                                             tmp_path: pathlib.Path) -> None:
     node, place = make_node(cluster_enabled="no", appendonly="yes"), tmp_path / "archive"
