@@ -1,5 +1,6 @@
 """The stages of ops/test for other platforms. Each compiles everything again."""
 
+import itertools
 import os
 import pathlib
 import re
@@ -53,22 +54,36 @@ def _make_debian_13(root: pathlib.Path) -> None:
     checkout.copy(bazel.ROOT, root / "src")
 
 
+def count_inner_run(stage: str, output: list[str], exit_code: int) -> bazel.Counts:
+    """The results in the output of another ops/test. A compiler warning is a failure, as it is with -Werror."""
+    def section(title: str) -> list[str]:
+        starts = [index for index, line in enumerate(output) if re.fullmatch(title, line)]
+        lines = itertools.takewhile(lambda line: line.startswith("  "), output[starts[-1] + 1:]) if starts else []
+        return ["%s %s" % (stage, line.strip()) for line in lines]
+
+    total = re.fullmatch(r"(\d+) passed, \d+ failed", output[-1]) if output else None
+    counts = bazel.Counts(int(total[1]) if total else 0, section("failed"), section(r"\d+ skipped"))
+    if exit_code != 0 and not counts.failed:
+        counts.fail("%s: a command ended with exit code %d; its output is above" % (stage, exit_code))
+    for warning in dict.fromkeys(line for line in output if re.match(r"\S+:\d+:\d+: warning: ", line)):
+        counts.fail("%s %s" % (stage, warning))
+    return counts
+
+
 def debian_13() -> bazel.Counts:
     if os.geteuid() != 0:
         raise RuntimeError("creating a Debian system needs root")
     root = FOLDER / "debian13"
     _make_debian_13(root)
-    enter = [str(bazel.ROOT / "ops" / "test_runner" / "in-root"), str(root)]
-    environment = _newcomer_environment()
-    subprocess.run([*enter, "bash", "-ec", _quick_start()], env=environment, stdin=subprocess.DEVNULL, check=True)
-    line = ""
-    with subprocess.Popen([*enter, "ops/test"], env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          errors="replace") as tests:
-        for line in tests.stdout or []:
-            terminal.say("  " + line.rstrip())
-    total = re.match(r"(\d+) passed", line)
-    return bazel.Counts(int(total[1]) if total else 0,
-                        ["debian13: ops/test failed; its summary is above"] if tests.returncode else [])
+    command = [str(bazel.ROOT / "ops" / "test_runner" / "in-root"), str(root),
+               "bash", "-ec", "(%s); ops/test" % _quick_start()]
+    output = []
+    with subprocess.Popen(command, env=_newcomer_environment(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, errors="replace") as inner:
+        for line in inner.stdout or []:
+            output.append(line.rstrip())
+            terminal.say("  " + output[-1])
+    return count_inner_run("debian13", output, inner.returncode)
 
 
 def conda() -> bazel.Counts:

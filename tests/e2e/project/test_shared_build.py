@@ -33,7 +33,8 @@ def compiler_arguments(tmp_path: pathlib.Path) -> Iterator[Query]:
 def test_the_scripts_compile_like_plain_bazel(compiler_arguments: Query) -> None:
     plain = compiler_arguments()
     assert "-Werror" in plain
-    assert compiler_arguments(*toolchains.default(bazel.ROOT).options, SKEIN_STRICT="yes") == plain
+    assert compiler_arguments(*toolchains.default(bazel.ROOT).options) == plain
+    assert compiler_arguments(SKEIN_STRICT="yes") == plain
     # Warnings that CI cannot see must not stop a user's build.
     assert "-Werror" not in compiler_arguments("--copt=-O3")
     assert "-Werror" not in compiler_arguments(CC="gcc")

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from test_runner import affected_stages, checkout, run_tests
+from test_runner import affected_stages, checkout, platform_tests, run_tests
 from toolchain import bazel
 
 pytestmark = [pytest.mark.core, pytest.mark.unsanitized]
@@ -53,6 +53,18 @@ def runner(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Runner:
     for name, stage in run_tests.ALL_STAGES.items():
         monkeypatch.setattr(stage, "run", functools.partial(made.stage, name))
     return made
+
+
+def test_a_platform_stage_names_what_failed_in_its_inner_run(runner: Runner, capfd: pytest.CaptureFixture[str]) -> None:
+    def counts(*earlier_output: str) -> bazel.Counts:
+        code = runner.run("--only=unit", "--only=core")
+        return platform_tests.count_inner_run("other", [*earlier_output, *capfd.readouterr().out.splitlines()], code)
+
+    assert counts() == bazel.Counts(20)
+    runner.failing = "core"
+    warning = "node/main.cc:1:2: warning: unused variable"
+    assert counts(warning, warning) == bazel.Counts(20, ["other core", "other " + warning])
+    assert platform_tests.count_inner_run("other", ["the build failed"], 1).failed == 1
 
 
 def test_static_checks_are_counted_apart_and_fail_the_run(runner: Runner, capfd: pytest.CaptureFixture[str]) -> None:
