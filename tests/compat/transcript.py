@@ -76,9 +76,10 @@ def _as_double(match: re.Match[bytes]) -> bytes:
 def _shortest_doubles(raw: bytes) -> bytes:
     """For about one double in a thousand, Redis prints more digits than are needed to identify it."""
     def shortest(match: re.Match[bytes]) -> bytes:
-        text = repr(float(match[2])).encode()
+        digits = repr(float(match[2]))
+        text = (format(decimal.Decimal(digits).normalize(), "e") if b"e" in match[2] else digits).encode()
         return (b"," if match[1] == b"," else b"$%d\r\n" % len(text)) + text
-    return re.sub(rb"(,|\$\d+\r\n)(?=[-.\d]{17})(-?\d+\.\d+)(?=\r\n)", shortest, raw)
+    return re.sub(rb"(,|\$\d+\r\n)(?=[-.\d]{17})(-?\d+\.\d+(?:e[-+]\d+)?)(?=\r\n)", shortest, raw)
 
 
 # Fields of XINFO that depend on time, or on how the server stores a stream, or that only Redis has.
