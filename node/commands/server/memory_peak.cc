@@ -50,7 +50,10 @@ uint64_t PeakMemory(uint64_t used) {
 }
 
 void NoteStartupMemory() {
-  if (const std::optional<AllocatorFigures> allocator = ReadAllocator()) startup_bytes = allocator->allocated;
+  const std::optional<AllocatorFigures> allocator = ReadAllocator();
+  if (!allocator.has_value()) return;
+  startup_bytes = allocator->allocated;
+  PeakMemory(allocator->allocated);
 }
 
 uint64_t StartupMemory() { return startup_bytes; }
