@@ -8,6 +8,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "node/api/refusals.h"
 #include "node/api/unsupported_commands.h"
+#include "node/dispatch/slot_reassignment.h"
 #include "node/runtime/loops.h"
 
 namespace skein::node {
@@ -411,6 +412,25 @@ bool Transactions::Authorize(ClientSession& s, const QueuedCommands::Command& co
   return false;
 }
 
+bool Transactions::SkipReassignment(ClientSession& s, const Plan& plan, size_t first, ReplyWriter* reply) {
+  const bus::Topology* const topology = home_->topology();
+  if (first + 1 == plan.calls.size() || topology == nullptr || !Sharded(loop_->config())) return false;
+  if (!ReassignsOwnSlots(*topology, plan.calls[first], plan.calls[first + 1])) return false;
+  for (const size_t i : {first, first + 1}) {
+    if (s.st.account->Check(*plan.calls[i].spec, plan.calls[i].argv, s.st.db)) return false;
+  }
+  for (const size_t i : {first, first + 1}) {
+    // The commands still appear in MONITOR and in the statistics.
+    CommandSpec spec = *plan.calls[i].spec;
+    spec.run = [](Call& call) { call.reply->Ok(); };
+    Call call = executor_->CallOf(spec, plan.calls[i].argv, reply, s.caller());
+    call.caller.queued = true;
+    call.session = &s;
+    executor_->RunInside(call, *s.transaction->queued.commands()[i].info);
+  }
+  return true;
+}
+
 std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const Plan& plan, ReplyWriter* reply) {
   const std::vector<QueuedCommands::Command>& commands = s.transaction->queued.commands();
   std::unique_ptr<PendingExec> rest;
@@ -419,6 +439,10 @@ std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const P
     const QueuedCommands::Command& c = commands[i];
     if (rest != nullptr && c.spec->scope == Scope::kSession && !c.info->answers_at_once) {
       rest->postponed.Push(PendingExec::Postponed{s.out.size(), i});
+      continue;
+    }
+    if (c.spec->parent != nullptr && SkipReassignment(s, plan, i, reply)) [[unlikely]] {
+      ++i;
       continue;
     }
     if (!s.st.account->allows_all() && !Authorize(s, c, plan.calls[i].argv, reply)) continue;

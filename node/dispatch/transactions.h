@@ -71,6 +71,8 @@ class Transactions {
   bool WatchedKeyChanged(const Transaction& t);
   // Permissions may have changed since the command was queued. Writes the error and returns false.
   bool Authorize(ClientSession& s, const QueuedCommands::Command& command, Args argv, ReplyWriter* reply);
+  // If the commands at `first` and after it cancel each other (slot_reassignment.h), answers both and returns true.
+  bool SkipReassignment(ClientSession& s, const Plan& plan, size_t first, ReplyWriter* reply);
   // Returns the postponed part of the transaction, or null if it is complete.
   std::unique_ptr<PendingExec> RunCommands(ClientSession& s, const Plan& plan, ReplyWriter* reply);
 
