@@ -25,7 +25,8 @@ bool NamesOwnSlots(const bus::Topology& topology, Args words, bool ranges) {
     int64_t first, last;
     if (!ParseInt64(words[i], &first) || !ParseInt64(words[i + step - 1], &last)) return false;
     if (first < 0 || first > last || last >= storage::kSlots) return false;
-    for (auto slot = static_cast<uint16_t>(first); slot <= last; ++slot) {
+    const auto end = static_cast<uint16_t>(last + 1);
+    for (auto slot = static_cast<uint16_t>(first); slot < end; ++slot) {
       if (seen[slot] || !topology.Owns(slot)) return false;
       seen[slot] = true;
     }
