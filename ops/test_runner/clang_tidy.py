@@ -21,7 +21,7 @@ CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
 FILES_PER_UNIT = 160
 # The default tier analyzes the files changed since this commit. To shorten it, name a later commit that has passed.
-BASELINE = "ddd1fba53c9934a61bc6b56b2bd7c076fe9f3d04"
+BASELINE = "d9afb477e89d1b5ec9c316a8b3af023bd3aa3d77"
 ENTRY_POINT = re.compile(rb"^int main\(|LLVMFuzzerTestOneInput|BENCHMARK_MAIN", re.MULTILINE)
 
 
