@@ -100,6 +100,21 @@ def test_only_configurations_move_slots(make_node: MakeNode) -> None:
     assert 0 in scaled.slots(second) and 0 not in scaled.slots(first)
 
 
+def test_only_the_owner_can_reassign_a_slot_in_a_transaction(make_node: MakeNode) -> None:
+    owner, other = form(make_node, 2, 0, 0)
+    commands = [("MULTI",), ("CLUSTER", "DELSLOTS", 0), ("CLUSTER", "ADDSLOTS", 0), ("EXEC",)]
+    with other.client() as client:
+        deleted, added = client.pipeline(commands)[-1]
+    assert "only its owner" in str(deleted) and isinstance(added, resp.Error)
+    with owner.client() as client:
+        assert client.pipeline(commands)[-1] == [b"OK", b"OK"]
+    for node in (owner, other):
+        node.kill()
+        node.start()
+    clusters.await_whole([owner, other])
+    assert 0 in scaled.slots(owner) and 0 not in scaled.slots(other)
+
+
 def test_slots_of_a_forgotten_primary_stay_with_its_shard(make_node: MakeNode) -> None:
     primary, other, replica, _ = form(make_node, 2, 1, 1)
     primary.call("SET", "b", "kept")

@@ -41,6 +41,13 @@ def test_the_cluster_stays_up_when_an_owner_reassigns_its_slots(nodes: list[harn
     assert owner.info("commandstats")["cmdstat_cluster|delslots" + suffix.lower()].startswith("calls=1,")
 
 
+def test_a_reassigned_slot_is_still_migrating(nodes: list[harness.Node]) -> None:
+    owner, target = nodes
+    owner.call("CLUSTER", "SETSLOT", 5, "MIGRATING", target.node_id())
+    assert transaction(owner, "DELSLOTS 5", "ADDSLOTS 5") == [b"OK", b"OK"]
+    assert ("[5->-%s]" % target.node_id()).encode() in owner.call("CLUSTER", "NODES")
+
+
 def test_other_pairs_are_executed(nodes: list[harness.Node]) -> None:
     first = nodes[0]
     assert transaction(first, "DELSLOTS 5 5", "ADDSLOTS 5 5") == ["ERR Slot 5 specified multiple times"] * 2
