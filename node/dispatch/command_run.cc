@@ -39,8 +39,12 @@ class CommandRun::ExclusiveSteps {
     run_.blocking_.Serve(host);
     return true;
   }
-  // Follows the command's messages. Returns whether the run may continue.
-  static bool Release(const Prepared& /*p*/, const Prepared& /*next*/, storage::Lsn /*end*/) { return true; }
+  // Commits the command's messages, and returns whether the run may continue. `next` is null if the run ends here.
+  bool Release(const Prepared& /*p*/, const Prepared* /*next*/, storage::Lsn /*end*/) {
+    if (!run_.outbox_.empty()) [[unlikely]]
+      run_.outbox_.Commit();
+    return true;
+  }
   void Finish(const CommandBatch& /*batch*/, size_t /*begin*/, size_t /*end*/) {}
 
  private:
@@ -69,8 +73,8 @@ class CommandRun::SharedSteps {
     if (write) executor_.AfterWrite(*lane_);
     return false;
   }
-  bool Release(const Prepared& p, const Prepared& next, storage::Lsn end) {
-    shared_.EndCommand(end != 0, next.slot == p.slot && !p.multiple_keys);
+  bool Release(const Prepared& p, const Prepared* next, storage::Lsn end) {
+    shared_.EndCommand(end != 0, next != nullptr && next->slot == p.slot && !p.multiple_keys);
     return !run_.locks_.contended();
   }
   // The records have their LSNs only now. A reply may also wait for later records of its slot, which is harmless.
@@ -158,11 +162,10 @@ size_t CommandRun::ExecuteLocked(ClientSession& s, const CommandBatch& batch, si
       s.last_spec = call.spec;
       limits_.Settle(s, *budget, reply);
     }
-    if (!outbox_.empty()) [[unlikely]]
-      outbox_.Commit();
     result.reply_end = s.out.size();
     result.cycles = 0;
-    if (last || i == end || !steps.Release(p, batch.commands[i], record_end)) break;
+    const Prepared* const next = last || i == end ? nullptr : &batch.commands[i];
+    if (!steps.Release(p, next, record_end) || next == nullptr) break;
     if (i - group_begin == CommandBatch::kTimedGroup || !p.info->cheap || !batch.commands[i].info->cheap) {
       end_group();
       if (locks_.contended()) break;

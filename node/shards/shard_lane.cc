@@ -11,13 +11,13 @@
 namespace skein::node {
 
 ShardLane::ShardLane(ShardHost* host, storage::Shard* shard, storage::HeldSlots* slots, MessageOutbox* outbox)
-    : host_(*host), slots_(*slots), outbox_(*outbox), lane_(shard, slots) {
+    : host_(*host), outbox_(*outbox), lane_(shard, slots) {
   view().notifier().AddObserver(this);
 }
 
-void ShardLane::Append() {
+void ShardLane::Append(std::span<const uint16_t> changed_slots) {
   logged_and_merged_bytes_ += lane_.staged().bytes();
-  end_ = host_.AppendStaged(&lane_.staged(), slots_.all());
+  end_ = host_.AppendStaged(&lane_.staged(), changed_slots);
 }
 
 uint64_t ShardLane::unpublished_bytes() {

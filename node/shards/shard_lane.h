@@ -4,6 +4,7 @@
 #define SKEIN_NODE_SHARDS_SHARD_LANE_H_
 
 #include <cstdint>
+#include <span>
 #include <string_view>
 
 #include "node/runtime/message_outbox.h"
@@ -37,8 +38,8 @@ class alignas(64) ShardLane final : private storage::MutationObserver {
 
   // ---- The log
   bool has_staged() { return lane_.staged().bytes() != 0; }
-  // Moves the staged records to the shard's log.
-  void Append();
+  // Moves the staged records to the shard's log. Later reads of `changed_slots` wait until these are committed.
+  void Append(std::span<const uint16_t> changed_slots);
   // The end of the last record that this lane has appended.
   storage::Lsn end() const { return end_; }
 
@@ -61,7 +62,6 @@ class alignas(64) ShardLane final : private storage::MutationObserver {
   uint64_t turnover() { return logged_and_merged_bytes_ + lane_.keyspace().totals().allocated_bytes; }
 
   ShardHost& host_;
-  const storage::HeldSlots& slots_;
   MessageOutbox& outbox_;
   Checked checked_;
   bool serves_blocked_ = false;

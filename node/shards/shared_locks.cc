@@ -125,21 +125,21 @@ inline void SharedLocks::NoteSuccess(const ShardLock& lock, uint32_t goal) {
 
 // ---- Releasing
 
-void SharedLocks::Append() {
+void SharedLocks::Append(std::span<const uint16_t> changed_slots) {
   for (ShardLane* lane : entered_) {
     if (lane->has_staged()) lane->host().PrefetchForAppend();
   }
   for (ShardLane* lane : entered_) {
     if (!lane->has_staged()) continue;
-    lane->Append();
+    lane->Append(changed_slots);
     locks_.NoteUnwritten(lane->host().index);
   }
 }
 
 void SharedLocks::ReleaseSlots() {
   DCHECK(!storage::InLane()) << "in the middle of a command";
-  if (!outbox_.empty()) outbox_.Commit();
   Append();
+  if (!outbox_.empty()) outbox_.Commit();
   if (blocked_lane_ != nullptr) [[unlikely]] {
     blocked_lane_->set_serves_blocked(false);
     std::exchange(blocked_lane_, nullptr)->host().blocked().Unlock();

@@ -1,9 +1,10 @@
 // The storage shards whose locks one loop shares, and the slots that it holds in them. It is a part of ShardLocks, and
 // a loop holds locks in only one mode at a time. The loop's thread.
 //
-// A command runs while the loop holds its slots. If it logs a record, they stay locked until the record is in the log,
-// so the log has the changes of each slot in their order. A loop waits for a slot only after releasing those of earlier
-// commands, and then takes the command's slots in ascending order.
+// A command runs while the loop holds its slots. While the loop has staged records, it releases no slot and commits no
+// message. Whatever follows a write, or a later read of the same loop, therefore follows that write in the log too.
+// A loop waits for a slot only after releasing those of earlier commands, and then takes the command's slots in
+// ascending order.
 #ifndef SKEIN_NODE_SHARDS_SHARED_LOCKS_H_
 #define SKEIN_NODE_SHARDS_SHARED_LOCKS_H_
 
@@ -59,16 +60,21 @@ class SharedLocks {
   ShardHost* host_of_blocked_clients() const { return blocked_lane_ != nullptr ? &blocked_lane_->host() : nullptr; }
 
   // ---- Releasing
-  // Ends a command of a run. Records are appended in groups, and the slots are kept if the `same_slot_follows`.
+  // Ends a command of a run. The records of consecutive writes are appended together, unless a command has messages.
+  // The slots are kept if the `same_slot_follows`.
   void EndCommand(bool logged, bool same_slot_follows) {
     if (logged) written_slots_ = slots_.count();
-    if (same_slot_follows) return;
-    if (written_slots_ != 0 && (++group_commands_ >= kGroupCommands || contested_)) return ReleaseSlots();
-    slots_.Release(written_slots_);
+    if (outbox_.empty()) [[likely]] {
+      if (same_slot_follows) return;
+      if (written_slots_ == 0) return slots_.Release();
+      if (written_slots_ == slots_.count() && ++group_commands_ < kGroupCommands && !contested_) return;
+    }
+    Append(slots_.all().first(written_slots_));
+    ReleaseSlots();
   }
-  // Appends the staged records to the logs.
-  void Append();
-  // These commit the loop's messages and append its records first.
+  // Appends the staged records to the logs. They count as changes of all slots that the loop holds.
+  void Append() { Append(slots_.all()); }
+  // These first append the loop's records, and then commit its messages.
   void ReleaseSlots();
   void Leave(const ShardHost* kept = nullptr);
 
@@ -99,6 +105,7 @@ class SharedLocks {
            !(host.lock().held_long() && (host.lock().busy() != nullptr || shards_.gate_change_pending()));
   }
   ShardLane* Share(ShardHost& host, bool* refused = nullptr);
+  void Append(std::span<const uint16_t> changed_slots);
   bool SpinForSlot(ShardLock& lock, uint16_t slot);
   void NoteSuccess(const ShardLock& lock, uint32_t goal);
 

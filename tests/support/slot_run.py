@@ -20,6 +20,7 @@ from support.waits import poll_until
 MIN_PIPELINES = 10  # of each client
 MIN_ROUNDS = 2  # of each activity
 TIMEOUT = 120
+REPLICA = "replica"  # the name of the client that reads from a replica
 
 
 def slot_of(step: Step) -> int:
@@ -94,11 +95,20 @@ class Run:
                               for subscriber in subscribers]
 
     def check(self) -> History:
+        """A replica's reads and the primary's messages are checked separately, because concurrent transactions on
+        different slots may deliver their messages in another order than that of their records."""
+        if any(name == REPLICA for _, name, *_ in self._answers):
+            self._history().check()
+        history = self._history(omitted=REPLICA)
+        history.check(self._messages)
+        return history
+
+    def _history(self, omitted: str = "") -> History:
         history = History()
         for instant, name, sent, answered, step, reply in self._answers:
-            op = instant or dataclasses.replace(step.describe(), client=name, sent=sent, answered=answered)
-            step.enter(history, history.add(op), reply)
-        history.check(self._messages)
+            if name != omitted:
+                op = instant or dataclasses.replace(step.describe(), client=name, sent=sent, answered=answered)
+                step.enter(history, history.add(op), reply)
         return history
 
     def _await_progress(self) -> bool:

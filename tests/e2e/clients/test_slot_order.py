@@ -19,7 +19,7 @@ from support.persistence import MakeNode
 from support.serial_order import Op
 from support.slot_history import History
 from support.slot_load import MOVING_SLOTS, Keys
-from support.slot_run import TIMEOUT, Run, slot_of
+from support.slot_run import REPLICA, TIMEOUT, Run, slot_of
 from support.waits import poll_until
 
 pytestmark = skein_only
@@ -154,8 +154,8 @@ class Activities:
     def _read_replica(self) -> None:
         """A replica may lag, so its reads count as sent at time 0. They must still fit into the serial order."""
         with self._other.client(TIMEOUT) as client:
-            instant = Op(("MGET", "*log"), (), "replica")
-            self._run.send(client, "replica", [steps.read_logs(*(tag + "log" for tag in self._run.keys.tags))], instant)
+            instant = Op(("MGET", "*log"), (), REPLICA)
+            self._run.send(client, REPLICA, [steps.read_logs(*(tag + "log" for tag in self._run.keys.tags))], instant)
             instant.answered = self._run.now()
 
 

@@ -63,6 +63,21 @@ def test_a_local_read_waits_for_the_write_that_it_has_seen(make_node: MakeNode) 
         assert (writer.reply(), reader.reply()) == (b"OK", b"pending")
 
 
+@pytest.mark.parametrize("later", [[], [("SET", "c", "pending")]], ids=["last", "between-writes"])
+def test_a_key_that_a_writing_pipeline_only_reads_stays_readable(make_node: MakeNode,
+                                                                 later: list[tuple[str, ...]]) -> None:
+    primary, replica = frozen_replica(make_node, quorum_reads="local", client_loops=2, storage_shards=1)
+    with primary.client() as writer, primary.client() as reader:
+        commands = [("SET", "b", "pending"), ("GET", "f"), *later]
+        writer.send_raw(b"".join(resp.encode(*words) for words in commands))
+        await_that(lambda: "cmdstat_get" in primary.info("commandstats"))
+        assert reader.call("GET", "f") is None
+        assert waits(primary, reader, ("GET", "b"))
+        replica.process.send_signal(signal.SIGCONT)
+        assert [writer.reply() for _ in commands] == [b"OK", None, b"OK"][:len(commands)]
+        assert reader.reply() == b"pending"
+
+
 @pytest.mark.parametrize("default,other", [("linearizable", "local"), ("local", "linearizable")])
 def test_a_connection_overrides_the_directive(make_node: MakeNode, default: str, other: str) -> None:
     primary, _ = frozen_replica(make_node)
