@@ -115,6 +115,13 @@ def test_an_outage_needs_failed_writes_and_a_report_while_it_lasts() -> None:
     assert monitoring.unreported(spans, [(1, "shard-down"), (11, "shard-down")], "silent")
 
 
+def test_the_doctor_need_not_report_an_outage_of_all_nodes() -> None:
+    spans = {(3.0, 11.0): "the shard of key"}
+    assert monitoring.witnessed(spans, {2, 4, 6, 8, 10, 12}, 6) == spans
+    assert monitoring.witnessed(spans, {2, 6, 8, 10, 12}, 6) == spans
+    assert not monitoring.witnessed(spans, {0, 2, 10, 12, 14}, 6)
+
+
 @pytest.mark.parametrize("severity, alarms", [(b"problem", 1), (b"risk", 0)])
 def test_the_doctor_may_see_no_problem_in_a_healthy_cluster(severity: bytes, alarms: int) -> None:
     assert len(monitoring.false_problems([[b"severity", severity, b"code", b"shard-down", b"text", b"x"]])) == alarms

@@ -10,7 +10,7 @@ import re
 import shutil
 import threading
 import time
-from typing import Any, Iterable, Sequence
+from typing import Any, Collection, Iterable, Sequence
 
 import resp
 from errors import NO_ANSWER
@@ -45,6 +45,12 @@ def outages(groups: Iterable[Sequence[SharedKey]], until: float, seconds: float)
             if last - first >= seconds and sum(first < write.began < last for write in writes) >= 3:
                 found[first, last] = "the shard of " + keys[0].key
     return found
+
+
+def witnessed(spans: dict[Span, str], answered: Collection[float], seconds: float) -> dict[Span, str]:
+    """The spans in which some node answered the scrapes for so many seconds. Only a running node has a doctor."""
+    return {(first, last): shard for (first, last), shard in spans.items()
+            if sum(first <= at <= last for at in answered) >= seconds // _SCRAPE_SECONDS}
 
 
 def unreported(spans: dict[Span, str], said: Said, silence: str) -> list[Finding]:
@@ -85,11 +91,14 @@ class Monitoring(Check):
         for node in stage.cluster.machines:
             with contextlib.closing(https.Client(node, 10)) as client:
                 self._record(node, client, end)
-        spans = outages(stage.load.shared.groups(), stage.trial.ended, long_outage(stage.fleet.timeout))
+        seconds = long_outage(stage.fleet.timeout)
+        spans = outages(stage.load.shared.groups(), stage.trial.ended, seconds)
         for (first, last), shard in spans.items():
             stage.trial.events.append((first, "outage of %s for %.1f s" % (shard, last - first)))
         doctor = [(second, match[1]) for second, name in recording.positive() if (match := _PROBLEM.match(name))]
-        found += unreported(spans, self._on_timeline("the doctor reports", doctor), "the doctor saw no problem")
+        answered = {self._began + second for second, name in recording.positive() if name.startswith("up{")}
+        found += unreported(witnessed(spans, answered, seconds), self._on_timeline("the doctor reports", doctor),
+                            "the doctor saw no problem")
         if shutil.which("promtool"):
             critical = recording.critical_alerts(stage.site.setup.folder, end)
             false_alarms = [name for second, name in critical if second == end and patience]
