@@ -2,7 +2,7 @@
 // a loop holds locks in only one mode at a time. The loop's thread.
 //
 // A command runs while the loop holds its slots. While the loop has staged records, it releases no slot and commits no
-// message. Whatever follows a write, or a later read of the same loop, therefore follows that write in the log too.
+// message. Otherwise, a write of another loop that depends on those records could enter the log before them.
 // A loop waits for a slot only after releasing those of earlier commands, and then takes the command's slots in
 // ascending order.
 #ifndef SKEIN_NODE_SHARDS_SHARED_LOCKS_H_

@@ -39,7 +39,7 @@ def race(node: harness.Node, play: Callable[[int], None], follow: Callable[[int]
 
 
 def check_order(node: harness.Node, pairs: Sequence[tuple[int, int]]) -> None:
-    """For each pair, the value of that round precedes the follower's value with that number in the AOF."""
+    """For each pair (a, b), checks that the AOF has the write of round a before the follower's write number b."""
     assert int(node.info("stats")["slot_lock_commands"]) > ROUNDS
     path, = (node.folder / "appendonlydir" / "shard-0").glob("incr.*.aof")
     offsets = {match[0]: match.start() for match in re.finditer(rb"<(round|follower) \d+>", path.read_bytes())}

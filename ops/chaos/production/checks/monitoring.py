@@ -48,7 +48,7 @@ def outages(groups: Iterable[Sequence[SharedKey]], until: float, seconds: float)
 
 
 def witnessed(spans: dict[Span, str], answered: Collection[float], seconds: float) -> dict[Span, str]:
-    """The spans in which some node answered the scrapes for so many seconds. Only a running node has a doctor."""
+    """The outages during which nodes answered scrapes for at least `seconds`. A stopped node reports nothing."""
     return {(first, last): shard for (first, last), shard in spans.items()
             if sum(first <= at <= last for at in answered) >= seconds // _SCRAPE_SECONDS}
 
