@@ -30,10 +30,14 @@ void StalledFlows::OnReport(const DataPlaneEvent& event) {
 
 void StalledFlows::RemindReplicas(const quorum::Configuration& saved, const CopyReport& own) {
   std::map<NodeId, std::vector<uint64_t>> confirmed;
-  for (const ReplicaReport& report : own.replicas) {
-    const NodeId node = NodeId::FromHex(report.node_id).value_or(NodeId());
-    if (report.term != saved.term || !(report.connected || saved.HasMember({node, report.copy}))) continue;
-    if (confirmed.emplace(node, report.durable).second) Remind(node, report.connected, report.durable);
+  // Connected copies come first. A node answers for the copy that it has now, which does not owe what a lost one lacks.
+  for (const bool connected : {true, false}) {
+    for (const ReplicaReport& report : own.replicas) {
+      if (report.term != saved.term || report.connected != connected) continue;
+      const NodeId node = NodeId::FromHex(report.node_id).value_or(NodeId());
+      if (!connected && !saved.HasMember({node, report.copy})) continue;
+      if (confirmed.emplace(node, report.durable).second) Remind(node, connected, report.durable);
+    }
   }
   for (const quorum::Member& member : saved.members) {
     const auto [entry, never_connected] = confirmed.try_emplace(member.node, own.durable.size(), 0);

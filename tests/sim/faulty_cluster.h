@@ -15,13 +15,15 @@ inline constexpr int64_t kSlowSyncMs = 1000;
 
 struct Layout {
   int shards, copies;
+  uint32_t min_replicas = 0;  // min-replicas-to-write
 };
 
 class FaultyCluster {
  public:
   FaultyCluster(uint64_t seed, Layout layout, int64_t quorum_timeout_ms = bus::kDefaultQuorumTimeoutMs,
                 int64_t node_timeout_ms = kNodeTimeoutMs)
-      : cluster_(seed, Options(quorum_timeout_ms, node_timeout_ms), layout.shards * layout.copies, QuorumPlant::kNone) {
+      : cluster_(seed, Options(layout, quorum_timeout_ms, node_timeout_ms), layout.shards * layout.copies,
+                 QuorumPlant::kNone) {
     world().AddCluster(layout.shards, layout.shards * (layout.copies - 1));
     cluster_.Await("not formed", [&] { return cluster_.Unsettled(); });
     cluster_.Pass(1000 + static_cast<int64_t>(world().random().Below(200)));
@@ -57,11 +59,12 @@ class FaultyCluster {
   }
 
  private:
-  static bus::EngineOptions Options(int64_t quorum_timeout_ms, int64_t node_timeout_ms) {
+  static bus::EngineOptions Options(Layout layout, int64_t quorum_timeout_ms, int64_t node_timeout_ms) {
     bus::EngineOptions options;
     options.node_timeout_ms = node_timeout_ms;
     options.quorum_timeout_ms = quorum_timeout_ms;
     options.quorum = true;
+    options.min_replicas = layout.min_replicas;
     return options;
   }
 

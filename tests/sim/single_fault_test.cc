@@ -187,6 +187,20 @@ TEST(FastFailover, AReplicaWithASlowDiskIsNotStarved) {
   EXPECT_EQ(faulty.InSync(0), 2u);
 }
 
+// The lost copy stays a member until the new one has joined, and never confirms the records that it lacks.
+TEST(FastFailover, ANewCopyIsNotStarvedOfRecordsThatTheLostCopyOfItsNodeOwes) {
+  for (const int64_t down_ms : {int64_t{200}, 2 * kNodeTimeoutMs}) {
+    FaultyCluster faulty(1, {.shards = 3, .copies = 2, .min_replicas = 1});
+    faulty.world().Crash(3);
+    faulty.cluster().plane().LoseFolder(3);
+    faulty.cluster().Pass(down_ms);
+    faulty.world().ailments(0).sync_ms = kSlowSyncMs;
+    faulty.world().Restart(3);
+    ASSERT_LE(faulty.Outage(4 * kNodeTimeoutMs), 4 * kNodeTimeoutMs) << down_ms << " ms" << faulty.Describe();
+    EXPECT_EQ(faulty.world().applied(3)->quorum.reconnects, 0u) << down_ms << " ms";
+  }
+}
+
 TEST(FastFailover, ASuccessorThatFreezesHoldsNoWrites) {
   for (int64_t after_ms = 0; after_ms < 240; after_ms += 8) {
     FaultyCluster faulty(static_cast<uint64_t>(after_ms), {1, 3});
