@@ -1,7 +1,8 @@
 // An upper limit on what this process has acknowledged in its latest term as a primary under write-commit quorum.
 //
-// Nothing is committed beyond the confirmations of a copy that was awaited throughout the term. A replaced primary uses
-// this to tell that the records which it drops are not lost writes. It affects only reports. Any thread may call it.
+// Nothing is committed beyond the confirmations of a copy in the in-sync set, because a copy joins the set only after
+// it has confirmed all earlier commits. A replaced primary uses this to tell that the records which it drops are not
+// lost writes. It affects only reports. Any thread may call it.
 #ifndef SKEIN_NODE_SHARDS_COMMIT_CEILING_H_
 #define SKEIN_NODE_SHARDS_COMMIT_CEILING_H_
 
@@ -30,13 +31,14 @@ class CommitCeiling {
     std::vector<storage::Lsn> durable = {};  // by storage shard, when a loop last held `progress`
   };
 
+  void Track(const std::vector<std::shared_ptr<CopyProgress>>& copies) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void ReadConfirmations() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   storage::Mutex mutex_;
   uint64_t version_ ABSL_GUARDED_BY(mutex_) = 0;  // of the newest topology
   uint64_t term_ ABSL_GUARDED_BY(mutex_) = 0;
-  uint64_t epoch_ ABSL_GUARDED_BY(mutex_) = 0;  // in which the term began
-  std::vector<Copy> always_awaited_ ABSL_GUARDED_BY(mutex_);
+  uint64_t epoch_ ABSL_GUARDED_BY(mutex_) = 0;         // in which the term began
+  std::vector<Copy> in_sync_ ABSL_GUARDED_BY(mutex_);  // the copies that have confirmed every committed record
 };
 
 }  // namespace skein::node

@@ -37,17 +37,26 @@ class OwnDroppedRecords : public ::testing::Test {
   void Apply(const bus::QuorumStatus& status) {
     bus::Topology topology;
     topology.nodes.resize(1);
+    topology.nodes[0].SetIdentity({});
     topology.nodes[0].primary = true;
     topology.nodes[0].config_epoch = 4;
     topology.quorum = status;
     fence_.Apply(topology, 1);
   }
-  void Await(std::vector<uint64_t> copies, bool leading = true) {
+  // The in-sync set has this node and `replicas` others.
+  static bus::QuorumStatus Leading(std::vector<uint64_t> awaited, size_t replicas) {
     bus::QuorumStatus status;
-    status.governed = true;
-    status.leading = leading;
+    status.governed = status.leading = true;
     status.term = 7;
-    status.awaited = std::move(copies);
+    status.awaited = std::move(awaited);
+    bus::ShardConfiguration& group = status.groups.emplace_back();
+    group.primary = 0;
+    group.members.resize(1 + replicas);
+    return status;
+  }
+  void Await(std::vector<uint64_t> copies, bool leading = true) {
+    bus::QuorumStatus status = Leading(std::move(copies), /*replicas=*/0);
+    status.leading = leading;
     Apply(status);
   }
   bool Harmless(storage::Lsn from, uint64_t epoch = 4) {
@@ -69,10 +78,37 @@ TEST_F(OwnDroppedRecords, AreHarmlessBeyondWhatAnAwaitedCopyHasConfirmed) {
   EXPECT_FALSE(Harmless(200, /*epoch=*/5));
 }
 
-TEST_F(OwnDroppedRecords, CountIfTheCopyWasNotAwaitedAllTheTime) {
+TEST_F(OwnDroppedRecords, CountIfACopyThatLeftHasNotRejoinedTheInSyncSet) {
   Await({1});
   Await({});
   Await({1});
+  EXPECT_FALSE(Harmless(200));
+}
+
+TEST_F(OwnDroppedRecords, AreHarmlessBeyondWhatACopyThatHasRejoinedHasConfirmed) {
+  Await({1});
+  Await({});
+  Await({1});
+  board_.Find(7, 1, 1, "")->shards[0].durable = 300;
+  Apply(Leading({1}, /*replicas=*/1));
+  Await({}, /*leading=*/false);
+  EXPECT_TRUE(Harmless(300));
+  EXPECT_FALSE(Harmless(299));
+}
+
+TEST_F(OwnDroppedRecords, CountBeyondACopyThatIsStillCatchingUpBesideAMember) {
+  Await({1});
+  board_.Find(7, 1, 1, "")->shards[0].durable = 300;
+  Apply(Leading({1, 2}, /*replicas=*/1));
+  EXPECT_FALSE(Harmless(299));
+}
+
+TEST_F(OwnDroppedRecords, CountIfAnEarlierTermOfTheReignMayHaveCommittedThem) {
+  Await({1});
+  bus::QuorumStatus later = Leading({1}, /*replicas=*/1);
+  later.term = 8;
+  Apply(later);
+  Apply(later);
   EXPECT_FALSE(Harmless(200));
 }
 
