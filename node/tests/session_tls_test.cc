@@ -190,7 +190,7 @@ TEST_F(SessionTls, L34_AHandshakeThatArrivesByteByByteIsDoneOnce) {
   };
   const auto fetch = [&] {
     char bytes[4096];
-    const ssize_t n = recv(fd, bytes, sizeof(bytes), 0);
+    const ssize_t n = TEMP_FAILURE_RETRY(recv(fd, bytes, sizeof(bytes), 0));
     ASSERT_GT(n, 0);
     BIO_write(in, bytes, static_cast<int>(n));
   };
@@ -235,7 +235,7 @@ TEST_F(SessionTls, L01_NoHandshakeThatFailsIsMissed) {
     const int garbage = Connect(node.tls_port());
     ASSERT_EQ(send(garbage, "GET / HTTP/1.1\r\n\r\n", 18, MSG_NOSIGNAL), 18);
     char byte;
-    while (recv(garbage, &byte, 1, 0) > 0) {
+    while (TEMP_FAILURE_RETRY(recv(garbage, &byte, 1, 0)) > 0) {
     }
     close(garbage);
     close(Connect(node.tls_port()));  // gone before it said anything
@@ -265,7 +265,7 @@ TEST_F(SessionTls, L01_HalfOpenHandshakesHaveADeadline) {
   for (int i = 0; i < 10; ++i) half_open.push_back(Connect(node.tls_port()));
   for (int fd : half_open) {
     char byte;
-    EXPECT_EQ(recv(fd, &byte, 1, 0), 0) << "closed by the node";
+    EXPECT_EQ(TEMP_FAILURE_RETRY(recv(fd, &byte, 1, 0)), 0) << "closed by the node";
     close(fd);
   }
   EXPECT_EQ(Field(node, "tls_handshake_timeouts"), 10u);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -82,10 +83,13 @@ class SecureClient {
     SSL_CTX_free(ctx_);
     if (fd_ >= 0) close(fd_);
   }
-  void Shake() { ok = SSL_connect(ssl_) == 1; }
+  void Shake() {
+    ok = Uninterrupted([this] { return SSL_connect(ssl_); }) == 1;
+  }
   void Send(std::string_view bytes) {
     while (!bytes.empty()) {
-      const int n = SSL_write(ssl_, bytes.data(), static_cast<int>(std::min<size_t>(bytes.size(), 1 << 30)));
+      const int size = static_cast<int>(std::min<size_t>(bytes.size(), 1 << 30));
+      const int n = Uninterrupted([&] { return SSL_write(ssl_, bytes.data(), size); });
       if (n <= 0) return;
       bytes.remove_prefix(static_cast<size_t>(n));
     }
@@ -94,7 +98,8 @@ class SecureClient {
     std::string out(n, '\0');
     size_t have = 0;
     while (have < n) {
-      const int got = SSL_read(ssl_, out.data() + have, static_cast<int>(std::min<size_t>(n - have, 1 << 30)));
+      const int size = static_cast<int>(std::min<size_t>(n - have, 1 << 30));
+      const int got = Uninterrupted([&] { return SSL_read(ssl_, out.data() + have, size); });
       if (got <= 0) break;
       have += static_cast<size_t>(got);
     }
@@ -136,6 +141,16 @@ class SecureClient {
   bool ok = false;
 
  private:
+  // Repeats an OpenSSL call that was interrupted. TestClient::Fill explains why that happens.
+  template <typename Operation>
+  static int Uninterrupted(Operation operation) {
+    for (;;) {
+      errno = 0;
+      const int result = operation();
+      if (result > 0 || errno != EINTR) return result;
+    }
+  }
+
   int fd_;
   SSL_CTX* ctx_;
   SSL* ssl_;
