@@ -26,7 +26,8 @@ def copy(root: pathlib.Path, target: pathlib.Path) -> None:
     """Replaces `target` with a clone that also has the uncommitted changes."""
     if target.exists():
         shutil.rmtree(target)
-    git(root, "clone", "--quiet", ".", str(target))
+    # The copy must also work where a repository from which this one borrows objects is out of reach.
+    git(root, "clone", "--quiet", "--dissociate", ".", str(target))
     for name in changed_files(root, "HEAD"):
         (target / name).unlink(missing_ok=True)
         if (root / name).is_file():

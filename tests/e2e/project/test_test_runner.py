@@ -128,6 +128,16 @@ def test_a_copy_has_the_uncommitted_changes(runner: Runner, tmp_path_factory: py
     assert checkout.fingerprint(copy) == checkout.fingerprint(runner.root)
 
 
+def test_a_copy_has_its_own_history(runner: Runner, tmp_path_factory: pytest.TempPathFactory) -> None:
+    runner.write("file")
+    runner.commit()
+    borrower, copy = tmp_path_factory.mktemp("borrower"), tmp_path_factory.mktemp("copy")
+    checkout.git(runner.root, "clone", "--shared", ".", str(borrower))
+    checkout.copy(borrower, copy)
+    (runner.root / ".git").rename(runner.root / "out-of-reach")
+    assert checkout.git(copy, "ls-tree", "--name-only", "HEAD", "file") == "file\n"
+
+
 def test_the_rules_name_existing_files_and_stages() -> None:
     files = bazel.tracked_files()
     for patterns, stages in affected_stages.RULES:
