@@ -35,7 +35,8 @@ def nodes(request: pytest.FixtureRequest, make_node: MakeNode) -> Iterator[list[
                  for port in (harness.free_port() for _ in ROLES)}
         formed = clusters.form([make(port=port, cluster_announce_bus_port=path.port) for port, path in paths.items()],
                                ROLES)
-        assert all(path.rewritten for path in paths.values())
+        # A node can join through the links that it has opened, before another node has connected to its proxy.
+        await_that(lambda: all(path.rewritten for path in paths.values()), "a proxy has carried no node record")
         yield formed
 
 
