@@ -91,9 +91,13 @@ def slots_by_node(node):
 
 def run(words, timeout=60, check=True, **options):
     """Runs a program to its end; returns the completed process with text output (standard error joined in)."""
-    done = subprocess.run([str(word) for word in words], stdin=options.pop("stdin", subprocess.DEVNULL),
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=timeout, check=False,
-                          **options)
+    try:
+        done = subprocess.run([str(word) for word in words], stdin=options.pop("stdin", subprocess.DEVNULL),
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=timeout, check=False,
+                              **options)
+    except subprocess.TimeoutExpired as expired:
+        expired.add_note("Its output so far:\n" + (expired.output or b"")[-4000:].decode(errors="replace"))
+        raise
     if check:
         assert done.returncode == 0, "%s ended with exit code %d:\n%s" % (" ".join(map(str, words)), done.returncode,
                                                                           done.stdout[-4000:])
