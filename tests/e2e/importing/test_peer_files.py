@@ -50,7 +50,8 @@ def test_files_load_as_they_do_in_their_server(make_node: Make, tmp_path: pathli
     with server(peer, tmp_path / "source", appendonly="no" if kind == "rdb" else "yes",
                 aof_use_rdb_preamble="yes" if kind == "aof" else "no") as source:
         # Skein, like Redis 8.8, lowers an ENTRIESREAD that exceeds the entries added. The others keep it.
-        without = "FLUSH" if peer == "redis-8.8" else "FLUSH|ENTRIESREAD|ENTRIESADDED"
+        # If that counter overflows, Redis 8.8 rewrites its AOF with an XSETID that it cannot run itself.
+        without = r"FLUSH|ENTRIESADDED \d{19}" if peer == "redis-8.8" else "FLUSH|ENTRIESREAD|ENTRIESADDED"
         with contextlib.closing(random_writes.Writer(source, without)) as writer:
             writer.write(4000)
             if kind != "rdb":
