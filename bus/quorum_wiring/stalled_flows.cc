@@ -30,7 +30,8 @@ void StalledFlows::OnReport(const DataPlaneEvent& event) {
 
 void StalledFlows::RemindReplicas(const quorum::Configuration& saved, const CopyReport& own) {
   std::map<NodeId, std::vector<uint64_t>> confirmed;
-  // Connected copies come first. A node answers for the copy that it has now, which does not owe what a lost one lacks.
+  // A node that has lost its data can have two reports, and only the connected one counts. A reminder about the lost
+  // copy would make the node report its new copy as starved.
   for (const bool connected : {true, false}) {
     for (const ReplicaReport& report : own.replicas) {
       if (report.term != saved.term || report.connected != connected) continue;

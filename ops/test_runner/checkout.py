@@ -26,7 +26,7 @@ def copy(root: pathlib.Path, target: pathlib.Path) -> None:
     """Replaces `target` with a clone that also has the uncommitted changes."""
     if target.exists():
         shutil.rmtree(target)
-    # The copy must also work where a repository from which this one borrows objects is out of reach.
+    # The checkout may borrow git objects from another repository, which a platform stage cannot reach.
     git(root, "clone", "--quiet", "--dissociate", ".", str(target))
     for name in changed_files(root, "HEAD"):
         (target / name).unlink(missing_ok=True)
