@@ -324,10 +324,14 @@ def test_a_client_keeps_its_state_when_it_moves_to_another_loop(make_node: proxi
     work = 5 * resp.encode("LCS", "{b}x", "{b}y", "LEN")
 
     def moved() -> bool:
+        # Only a saturated loop passes clients on, so the other clients have work pending while this one is read.
         for client in clients:
+            assert [client.reply() for _ in range(5)] == 5 * [0]
             client.send_raw(work)
-        assert all(client.reply() == 0 for client in clients for _ in range(5))
         return int(nodes[0].info("stats")["clients_moved"]) > 0
 
-    await_that(moved)
+    for client in clients:
+        client.send_raw(work)
+    await_that(moved, interval=0)
+    assert all(client.reply() == 0 for client in clients for _ in range(5))
     assert all(client.pipeline([["GET", "a"], ["WAIT", 0, 0]]) == [b"theirs", 0] for client in clients)
