@@ -218,8 +218,8 @@ void AddStreamEntry(Call& call, bool logged) {
 // The words of XSETID.
 struct NewCounters {
   StreamId last_id;
-  StreamId max_deleted_id;     // 0-0: it stays
-  int64_t entries_added = -1;  // -1: it stays
+  StreamId max_deleted_id;  // 0-0: it stays
+  std::optional<uint64_t> entries_added;
 };
 
 // Up to 7.0, Redis lets XSETID move the last ID below that of a deleted entry.
@@ -229,8 +229,11 @@ bool ParseCounters(Call& call, NewCounters* c) {
   if (!ParseId(call, call.argv[2], &c->last_id)) return false;
   for (Args words = call.argv.subspan(3); !words.empty(); words = words.subspan(2)) {
     if (words.size() > 1 && IsWord(words[0], "entriesadded")) {
-      if (!ParseNumber(call, words[1], &c->entries_added)) return false;
-      if (c->entries_added < 0) return Refuse(call, "ERR entries_added must be positive");
+      int64_t added = 0;
+      if (!ParseNumber(call, words[1], &added)) return false;
+      // The counter is unsigned, but Redis writes it as a signed number when it rewrites its AOF.
+      if (added < 0 && !call.caller.imported) return Refuse(call, "ERR entries_added must be positive");
+      c->entries_added = static_cast<uint64_t>(added);
     } else if (words.size() > 1 && IsWord(words[0], "maxdeletedid")) {
       if (!ParseId(call, words[1], &c->max_deleted_id)) return false;
       if (c->last_id < c->max_deleted_id && !MayReuseDeletedIds(call)) {
@@ -250,7 +253,7 @@ bool CheckCounters(Call& call, const Stream& stream, const NewCounters& c) {
   if (c.last_id < stream.highest_id()) {
     return Refuse(call, "ERR The ID specified in XSETID is smaller than the target stream top item");
   }
-  if (c.entries_added >= 0 && static_cast<uint64_t>(c.entries_added) < stream.size()) {
+  if (c.entries_added.has_value() && *c.entries_added < stream.size()) {
     return Refuse(call, "ERR The entries_added specified in XSETID is smaller than the target stream length");
   }
   return true;
@@ -301,7 +304,7 @@ void RunXsetid(Call& call) {
   storage::StreamCounters counters = stream->counters();
   counters.last_id = given.last_id;
   if (given.max_deleted_id != StreamId()) counters.max_deleted_id = given.max_deleted_id;
-  if (given.entries_added >= 0) counters.entries_added = static_cast<uint64_t>(given.entries_added);
+  counters.entries_added = given.entries_added.value_or(counters.entries_added);
   storage::StreamSetCounters(call.shard->context(), call.caller.db, key, counters);
   call.reply->Ok();
 }

@@ -86,6 +86,19 @@ def test_writes_that_redis_refuses_after_7_0(make_node: Make, tmp_path: pathlib.
 
 
 @each_peer
+def test_a_stream_whose_counter_has_overflowed(make_node: Make, tmp_path: pathlib.Path, peer: str) -> None:
+    with server(peer, tmp_path / "source", aof_use_rdb_preamble="no") as source:
+        for line in ("XADD s 1 f v", "XSETID s 1 ENTRIESADDED %d" % (2**63 - 1), "XADD s 9 f v", "XDEL s 9"):
+            source.call(*line.split())
+        rewrite(source)
+        node = stop_and_copy(source, make_node(cluster_enabled="no", appendonly="yes")).start()
+    assert node.terminate() == 0
+    info = node.start().call("XINFO", "STREAM", "s")
+    assert info[info.index(b"entries-added") + 1] == -2**63
+    assert node.call("XADD", "s", "9-*", "f", "v") == b"9-1" and node.call("XLEN", "s") == 2
+
+
+@each_peer
 def test_migrate_and_function_restore(make_node: Make, tmp_path: pathlib.Path, peer: str) -> None:
     node = make_node(cluster_enabled="no", appendonly="yes").start()
     with server(peer, tmp_path / "source", appendonly="no") as source, source.client() as client:
