@@ -17,6 +17,9 @@ namespace {
 constexpr int64_t kMostNanos = 500'000;
 constexpr uint64_t kStepKeys = 16;
 constexpr uint64_t kSmallQuota = 4 * kSparePerShard;
+// After a time slice that no write has asked for, a loop rests for 1 ms for each other loop, up to this limit.
+// Otherwise the loops would occupy every core, and clients would wait for lock holders that the kernel has preempted.
+constexpr uint64_t kLongestRestMs = 2;
 // The part of the limit that is "near" it.
 constexpr uint64_t kNear = 8;
 // The quota of a round in which shards only sample their keys.
@@ -203,11 +206,15 @@ void MemoryLimit::WakeFor(ShardHost& host) {
 
 void MemoryLimit::OnTurn() {
   if (std::exchange(refresh_due_, false)) RefreshAll();
+  const bool for_writes = spent_nanos_ != 0 || retry_.active();
+  if (!for_writes && rest_.active()) return;
   for (ShardHost* host : std::exchange(helps_all_shards_, false) ? shards_.hosts() : home_->hosts()) {
     if (!InRound(host)) continue;
     Tend(*host);
     if (InRound(host) && host->home != loop_->index()) loop_->WakeLater(LoopBit(host->home));
   }
+  const uint64_t rest_ms = std::min<uint64_t>(loop_->loops().count() - 1, kLongestRestMs);
+  if (!for_writes && spent_nanos_ >= kMostNanos && rest_ms != 0) rest_.Start(rest_ms);
   spent_nanos_ = 0;
 }
 

@@ -40,9 +40,12 @@ class MemoryLimit {
   static constexpr uint64_t kUnseen = 64;
 
   MemoryLimit(EventLoop* loop, ShardLocks* locks, HomeShards* home)
-      : loop_(loop), locks_(locks), shards_(locks->shards()), home_(home), retry_(loop, [loop] {
-          loop->NotifyProgress();
-        }) {}
+      : loop_(loop),
+        locks_(locks),
+        shards_(locks->shards()),
+        home_(home),
+        retry_(loop, [loop] { loop->NotifyProgress(); }),
+        rest_(loop, [loop] { loop->Wake(); }) {}
 
   // ---- With the shard's lock
   static void Publish(ShardHost& host);
@@ -157,6 +160,7 @@ class MemoryLimit {
   ShardSet& shards_;
   HomeShards* const home_;
   Timer retry_;  // for writes and slices that wait
+  Timer rest_;   // runs between two time slices while no write needs eviction
   SmallWriteBudget small_writes_;
   EvictionPlan plan_;
   bool helps_all_shards_ = false;  // the next iteration also evicts for the home shards of other loops

@@ -1,6 +1,8 @@
 """Eviction and expiry let clients through, and are fair across databases and storage shards."""
 
 import itertools
+import pathlib
+import re
 from collections.abc import Callable
 
 import pytest
@@ -23,6 +25,15 @@ def fill(node: harness.Node, tag: str, count: int, *options: object) -> None:
 
 def used(node: harness.Node) -> int:
     return int(node.info("memory")["used_memory_dataset"])
+
+
+def sleeps_and_cpu_ms(node: harness.Node) -> tuple[int, float]:
+    """How often the node's loops have given up their cores, and for how long they have run."""
+    tasks = pathlib.Path("/proc/%d/task" % node.process.pid).iterdir()
+    loops = [task for task in tasks if (task / "comm").read_text().startswith("loop-")]
+    status = "".join((task / "status").read_text() for task in loops)
+    sleeps = sum(map(int, re.findall(r"^voluntary_ctxt_switches:\s+(\d+)", status, re.MULTILINE)))
+    return sleeps, sum(int((task / "schedstat").read_text().split()[0]) for task in loops) / 1e6
 
 
 def test_clients_are_served_while_a_lower_limit_is_reached(make_node: MakeNode) -> None:
@@ -52,6 +63,23 @@ def test_a_command_on_all_storage_shards_is_served_while_all_loops_evict(make_no
     # A slower machine evicts fewer keys between two answers, not more.
     steps = [after - before for before, after in itertools.pairwise(sorted(sizes))]
     assert min(sizes) <= keys // 4 and max(steps) < keys // 5, steps
+
+
+@pytest.mark.skipif(bool(sanitizers.KIND or sanitizers.EMULATED), reason="a turn of a loop takes longer than its rest")
+def test_loops_rest_between_time_slices_if_no_write_needs_the_eviction(make_node: MakeNode) -> None:
+    node = make_node(cluster_bootstrap="yes", client_loops=3, storage_shards=3, maxmemory_policy="allkeys-lru",
+                     maxmemory_samples=64)
+    node.start().await_state("ok")
+    for tag in {harness.key_slot(str(i)) % 3: str(i) for i in range(100)}.values():
+        fill(node, tag, 60000)
+    limit = used(node) // 10
+    sleeps, cpu_ms = sleeps_and_cpu_ms(node)
+    with node.client(timeout=60) as client:
+        client.call("CONFIG", "SET", "maxmemory", limit)
+        poll_until(lambda: client.call("DBSIZE") < 30000, 120, interval=0.2)
+    later_sleeps, later_cpu_ms = sleeps_and_cpu_ms(node)
+    # A time slice takes 0.5 ms, so a loop that rests after each one sleeps about twice for each millisecond of work.
+    assert later_sleeps - sleeps > later_cpu_ms - cpu_ms > 0
 
 
 @pytest.mark.parametrize("loops", (1, 2))
