@@ -343,9 +343,10 @@ TEST(BusThread, TheDataPlaneIsAskedAndTheLeaseIsShown) {
   options.bus_port = 0;
   BusCallbacks callbacks;
   callbacks.data_plane = [](DataPlane* now) { *now = {{7, 8}, true, 9}; };
+  std::atomic<bool> grants{false};
   auto bus = StartBus(options, callbacks, [&](const EngineOptions& engine, StatePtr state) {
-    return std::make_unique<FakeEngine>(engine, std::move(state), log, [](const Event& event, Now, Effects* effects) {
-      if (std::holds_alternative<DataPlaneEvent>(event)) effects->push_back(WritableUntilEffect{4711});
+    return std::make_unique<FakeEngine>(engine, std::move(state), log, [&](const Event& event, Now, Effects* effects) {
+      if (grants && std::holds_alternative<DataPlaneEvent>(event)) effects->push_back(WritableUntilEffect{4711});
     });
   });
   ASSERT_TRUE(bus.ok()) << bus.status();
@@ -354,7 +355,8 @@ TEST(BusThread, TheDataPlaneIsAskedAndTheLeaseIsShown) {
   EXPECT_EQ(log->All<DataPlaneEvent>()[0].positions, (std::vector<uint64_t>{7, 8}));
   EXPECT_EQ(log->All<DataPlaneEvent>()[0].data_age_ms, 9);
   EXPECT_FALSE(log->All<DataPlaneEvent>()[0].frozen);
-  ASSERT_TRUE(log->AwaitCount<DataPlaneEvent>(2));
+  grants = true;
+  ASSERT_TRUE(log->AwaitCount<DataPlaneEvent>(log->All<DataPlaneEvent>().size() + 2));
   EXPECT_EQ((*bus)->writable_until_ms(), 4711);
 }
 
