@@ -243,8 +243,8 @@ absl::Status Connection::AwaitRetry(long result, int events) {
   if (error != 0 && error != ECONNRESET && error != EPIPE) return Fail(std::strerror(error));
   if (consumed() + buffered() > 0) return Fail("it has closed the connection");
   return Fail(
-      "it has closed the connection before its first reply; either it has too many clients, or the TLS options do not "
-      "match");
+      "it has closed the connection before its first reply; it may have too many clients, the TLS options may not "
+      "match, or this may be the port of its cluster bus");
 }
 
 absl::StatusOr<size_t> Connection::Fill(char* to, size_t room) {
