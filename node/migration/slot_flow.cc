@@ -87,6 +87,7 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   while (auth.pending()) {
     const absl::StatusOr<std::string> reply = SendCommand(auth.command());
     SKEIN_STEP(OfConnection(reply.status()));
+    if (RefusesConnection(*reply)) return PeerSays(reply->substr(1));
     auth.OnReply(reply->starts_with('+'));
   }
   const std::vector<std::string> words = SlotFlowWords(request);

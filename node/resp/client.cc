@@ -23,6 +23,10 @@ std::string WithoutEchoedArguments(std::string_view error) {
   return std::string(error.substr(0, error.find(", with args")));
 }
 
+bool RefusesConnection(std::string_view line) {
+  return line.starts_with("-DENIED ") || line.starts_with("-ERR max number of clients");
+}
+
 void AuthHandshake::Add(const std::string& user, const std::string& password) {
   std::vector<std::string> arguments{"AUTH"};
   if (!user.empty()) arguments.push_back(user);

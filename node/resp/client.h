@@ -34,6 +34,9 @@ struct ReplyLine {
 // The error for an unknown command repeats its arguments, which may be passwords or user data. This removes them.
 std::string WithoutEchoedArguments(std::string_view error);
 
+// Whether the server sends this error in place of its first reply, and then closes the connection.
+bool RefusesConnection(std::string_view line);
+
 // Tries credentials in the order in which they were added, until the server accepts one.
 class AuthHandshake {
  public:

@@ -54,6 +54,7 @@ class PrimaryGraphs final : public GraphSource {
     while (auth.pending()) {
       const absl::StatusOr<std::string> reply = Exchange(auth.command(), '+');
       if (!reply.ok()) return reply.status();
+      if (RefusesConnection(*reply)) return absl::UnavailableError("it refuses the connection");
       auth.OnReply(reply->starts_with('+'));
     }
     if (!auth.accepted_optional()) secrets_ = node_.credentials().secrets();

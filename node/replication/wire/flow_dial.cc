@@ -191,6 +191,7 @@ void FlowDial::Read() {
         Ask();
         continue;
       }
+      if (RefusesConnection(line)) return OnRefused(line);
       auth_.OnReply(line.starts_with('+'));
       if (auth_.rejected()) {
         const std::string error = WithoutEchoedArguments(line);
