@@ -114,7 +114,9 @@ Electorate::Choice Electorate::ChooseAmong(bool failed_witnesses) const {
     if (node->owner()) {
       voters.push_back(node.get());
     } else if (!node->fail || (failed_witnesses && std::ranges::count(witnesses, node->id()) != 0)) {
-      const bool replica = PrimaryFor(*node) != nullptr;
+      // After a failover, a replica of this shard names the predecessor until it has saved its new record.
+      const bool sibling = !node->record().primary() && node->record().shard_id == table_->self()->record().shard_id;
+      const bool replica = sibling || PrimaryFor(*node) != nullptr;
       any_replica |= replica;
       if (replica || node->record().witness) free.push_back(node.get());
     }

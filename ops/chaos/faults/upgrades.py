@@ -72,6 +72,8 @@ def _mix(scene: Scene, binary: str) -> list[str]:
         done.append("a slot migration in each direction" if both_ways else "a slot migration")
     # Otherwise the kill would excuse lost writes, and an upgrade must lose none.
     if both_ways and all(map(fleet.can, FAILOVER)) and (fleet.quorum or fleet.all_set("write-commit", "replica")):
+        if binary == local(changed).setup.first_binary:  # Release 0.4.0 can be without voters just after a failover.
+            fleet.await_voters()
         replace(scene, changed)
         scene.roles = fleet.roles()
         done.append("an automatic failover")
