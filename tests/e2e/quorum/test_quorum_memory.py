@@ -1,6 +1,7 @@
 """write-commit quorum-memory: what survives, what a restart means, and switching."""
 
 import os
+import re
 import signal
 from collections.abc import Sequence
 from typing import Any
@@ -167,6 +168,19 @@ def test_a_cache_starts_again_after_the_whole_cluster_has_restarted(make_node: M
     await_in_sync(primary, replica)
     assert [field(node, "takeovers") for node in nodes] == ["1"] * 3
     doctor.await_findings(alone, "past-takeover", 2)
+
+
+def test_the_cache_of_the_manual_survives_a_failover_and_a_restart_of_all_copies(make_node: MakeNode) -> None:
+    page = (harness.ROOT / "docs" / "choosing.md").read_text(encoding="utf-8")
+    (recipe,) = re.findall(r"(?s)make it a cache.*?```conf\n(.*?)```", page)
+    directives: dict[str, Any] = {name.replace("-", "_"): value for name, value in map(str.split, recipe.splitlines())}
+    primary, *replicas = nodes = unsharded.form(make_node, appendonly="no", **directives)
+    primary.call("SET", "b", "kept")
+    primary.kill()
+    assert unsharded.await_primary(replicas).call("GET", "b") == b"kept"
+    restart(*nodes)
+    await_that(lambda: sum(map(linked, nodes)) == 2, lambda: logs(nodes))
+    await_writable(unsharded.await_primary(nodes))
 
 
 def test_new_nodes_replace_a_lost_shard(make_node: MakeNode) -> None:
