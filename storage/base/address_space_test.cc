@@ -16,7 +16,10 @@ TEST(AddressSpace, KeepsItsMeasurementWithoutDescriptors) {
   const rlimit limited{std::min(space.rlim_cur, rlim_t{1} << 60), space.rlim_max};
   const rlimit no_files{0, files.rlim_max};
 
-  setrlimit(RLIMIT_AS, &limited);
+  ASSERT_EQ(setrlimit(RLIMIT_AS, &limited), 0);
+  rlimit applied{};
+  ASSERT_EQ(getrlimit(RLIMIT_AS, &applied), 0);
+  if (applied.rlim_cur != limited.rlim_cur) GTEST_SKIP() << "an emulator ignores RLIMIT_AS";
   const size_t before = MeasureAddressSpace();
   setrlimit(RLIMIT_NOFILE, &no_files);
   const size_t after = MeasureAddressSpace();
