@@ -59,6 +59,15 @@ def test_bench_stops_its_servers_on_sigterm(tmp_path: pathlib.Path) -> None:
     poll_until(lambda: not any(process.start_time(int(pid)) for pid in children), 10)
 
 
+def test_a_new_machine_gets_the_debian_packages_that_the_benchmarks_use(tmp_path: pathlib.Path) -> None:
+    """The dpkg-query of this test finds no installed package."""
+    (tmp_path / "dpkg-query").symlink_to("/bin/false")
+    done = subprocess.run([harness.ROOT / "ops" / "install", "check", "bench"], capture_output=True, text=True,
+                          env={"HOME": str(tmp_path), "PATH": "%s:/usr/bin:/bin" % tmp_path}, timeout=60, check=False)
+    assert done.returncode == 1, done.stderr
+    assert {"iproute2", "nutcracker", "python3-matplotlib", "redis-tools", "wordnet-base"} <= set(done.stdout.split())
+
+
 def test_sigterm_also_ends_a_child_that_the_benchmark_has_not_recorded() -> None:
     script = ("import subprocess; from benchmarks import termination; termination.exit_on_sigterm(); "
               "child = subprocess.Popen(['sleep', '60']); print(child.pid, flush=True); child.wait(60)")
