@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 import terminal
-from local_cluster import cluster, demo, load
+from local_cluster import cluster
 from toolchain import bazel
 
 TARGETS = ("//node:skein-node", "//ops/admin:skein-admin")
@@ -120,6 +120,7 @@ def main():
                         help="build with conda-forge's compiler and libraries, without root; later runs do so too, "
                              "until you delete the link .conda")
     options = parser.parse_args()
+    from local_cluster import demo, load  # They need redis-py, which --help does not install.
     run_demo = demo.run if options.write_commit else demo.run_in_quorum_mode
     options.write_commit = options.write_commit or "memory"
     if options.keep_data and options.write_commit == "quorum-memory":
