@@ -38,14 +38,18 @@ def sleeps_and_cpu_ms(node: harness.Node) -> tuple[int, float]:
 
 def test_clients_are_served_while_a_lower_limit_is_reached(make_node: MakeNode) -> None:
     node = make_node(cluster_enabled="no", client_loops=1, maxmemory_policy="allkeys-lru").start()
-    fill(node, "a", 60000)
+    # The last time slice can go beyond the limit, by more keys on a faster machine. They must be a small part of all.
+    keys = 60000 if sanitizers.KIND or sanitizers.EMULATED else 360000
+    fill(node, "a", keys)
+    limit = used(node) // 10
     with node.client(timeout=60) as client:
         # The write starts the eviction. Each CONFIG SET takes a turn of the loop, however fast this client reads.
-        lower = ["CONFIG", "SET", "maxmemory", used(node) // 10]
+        lower = ["CONFIG", "SET", "maxmemory", limit]
         sizes = client.pipeline([lower, ["SET", "k", "v"], ["DBSIZE"]] * 3)[2::3]
-        assert 30000 < sizes[-1] < 60000
-        poll_until(lambda: client.call("DBSIZE") < 7000, 60)
-        assert client.call("DBSIZE") > 4000
+        assert keys // 2 < sizes[-1] < keys
+        # Eviction has ended when two turns see the same number of keys.
+        poll_until(lambda: used(node) <= limit and client.call("DBSIZE") == client.call("DBSIZE"), 60)
+        assert used(node) > limit * 0.8
 
 
 def test_a_command_on_all_storage_shards_is_served_while_all_loops_evict(make_node: MakeNode) -> None:
