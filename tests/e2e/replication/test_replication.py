@@ -216,10 +216,14 @@ def test_a_rewrite_takes_the_files_that_a_slow_replica_needs(make_logged):
     wire.limit = 1 << 16
     replica.call("REPLICAOF", "127.0.0.1", wire.port)
     await_that(lambda: linked(replica))
-    # Twice: the flow may have the first file open already, and can then read it to its end.
-    for _ in range(2):
+    # The flow keeps the files that exist whenever it reads, which it may still do while the socket's buffers grow.
+    seen = set()
+    for rewrite in range(10):
+        seen.update(primary.folder.glob("appendonlydir/shard-0/incr.*.aof"))
+        if not all(file.exists() for file in seen):
+            break
         for i in range(400):
-            primary.call("SET", "key:%d" % (i % 10), str(i).ljust(100000))
+            primary.call("SET", "key:%d" % (i % 10), ("%d %d" % (rewrite, i)).ljust(100000))
         primary.call("BGREWRITEAOF")
         await_that(lambda: int(primary.info("persistence")["aof_current_size"]) < 2000000 and
                    primary.info("persistence")["aof_rewrite_in_progress"] == "0")
