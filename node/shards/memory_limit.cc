@@ -43,6 +43,10 @@ uint64_t Unpaid(ShardHost& host) {
   return host.state().unpaid + entry_bytes - std::min(host.state().entry_bytes, entry_bytes);
 }
 
+uint64_t FreedSince(const storage::Shard& shard, uint64_t live_bytes) {
+  return live_bytes - std::min(live_bytes, shard.keyspace().live_bytes());
+}
+
 }  // namespace
 
 void MemoryLimit::Publish(ShardHost& host) {
@@ -151,6 +155,7 @@ uint64_t MemoryLimit::MakeHeadroom(ShardHost& host) {
 void MemoryLimit::GrantRoom(ShardHost& host) {
   const uint64_t unseen = loop_->config().maxmemory / kUnseen / shards_.count();
   ShardHost::State& state = host.state();
+  state.room_limit = loop_->config().maxmemory;
   state.entry_bytes = host.shard()->entry_bytes();
   state.room_from = state.entry_bytes - std::min(state.entry_bytes, unseen);
   state.room_until = state.entry_bytes + unseen;
@@ -224,7 +229,8 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   ShardHost::MemoryUse& use = host.memory();
   const uint64_t limit = loop_->config().maxmemory, used = UsedByAll();
   shards_.set_short_of_memory(IsNear(used, limit) || NearLimit());
-  const uint64_t before = state.entry_bytes;
+  // Growth under an earlier limit is left to the round. Otherwise it would be evicted twice.
+  const uint64_t before = state.room_limit == limit ? state.entry_bytes : host.shard()->entry_bytes();
   GrantRoom(host);
   const bool fits = used <= limit || limit == 0;
   // A replica may have taken over, and would lack the deletions.
@@ -410,11 +416,14 @@ storage::Evicted MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
   all.more = shard.expiration().enabled() && shard.entry_bytes() != 0 && allowed.ok();
   const int64_t begin = ReadClockNanos(CLOCK_MONOTONIC);
   int64_t now = begin;
+  const uint64_t live_before = shard.keyspace().live_bytes();
   while (all.more && !all.spared && all.bytes < bytes && now < begin + kMostNanos) {
     host.BeginBackground(loop_->now_unix_ms());
     const storage::Evicted gone = shard.eviction().EvictSome(rule, bytes - all.bytes, kStepKeys, floor);
     host.EndBackground();
     all = {all.keys + gone.keys, all.bytes + gone.bytes, gone.more && shard.entry_bytes() != 0, gone.spared};
+    // Tables shrink as keys are deleted, which frees more than the entries alone.
+    if (all.bytes < bytes) all.bytes = std::max(all.bytes, FreedSince(shard, live_before));
     const int64_t before = std::exchange(now, ReadClockNanos(CLOCK_MONOTONIC));
     latencies.Note(LatencyEvent::kEvictionDelete, (now - before) / 1'000'000);
   }

@@ -59,6 +59,7 @@ class ShardHost final : public storage::MutationObserver {
     // See MemoryLimit.
     storage::Lsn room_until_lsn = 0;
     uint64_t room_from = 0, room_until = 0, room_until_allocated = 0, evicted = 0, entry_bytes = 0, unpaid = 0;
+    uint64_t room_limit = 0;                         // maxmemory when the room was granted
     std::optional<uint64_t> allocated_before_write;  // set if the write is charged to the SmallWriteBudget
   };
 

@@ -38,7 +38,6 @@ def sleeps_and_cpu_ms(node: harness.Node) -> tuple[int, float]:
 
 def test_clients_are_served_while_a_lower_limit_is_reached(make_node: MakeNode) -> None:
     node = make_node(cluster_enabled="no", client_loops=1, maxmemory_policy="allkeys-lru").start()
-    # The last time slice can go beyond the limit, by more keys on a faster machine. They must be a small part of all.
     keys = 60000 if sanitizers.KIND or sanitizers.EMULATED else 360000
     fill(node, "a", keys)
     limit = used(node) // 10
@@ -50,6 +49,24 @@ def test_clients_are_served_while_a_lower_limit_is_reached(make_node: MakeNode) 
         # Eviction has ended when two turns see the same number of keys.
         poll_until(lambda: used(node) <= limit and client.call("DBSIZE") == client.call("DBSIZE"), 60)
         assert used(node) > limit * 0.8
+
+
+@pytest.mark.parametrize("loops", [1, 4])
+def test_eviction_stops_at_a_lowered_limit(make_node: MakeNode, loops: int) -> None:
+    node = make_node(cluster_bootstrap="yes", client_loops=loops, storage_shards=loops, maxmemory_policy="allkeys-lru")
+    node.start().await_state("ok")
+    keys = 16000 if sanitizers.KIND or sanitizers.EMULATED else 60000
+    with node.client(timeout=60) as client:
+        # The limit falls at a different point of a time slice in each round.
+        for part in (8, 7, 6, 5):
+            client.call("CONFIG", "SET", "maxmemory", 0)
+            for tag in {harness.key_slot(str(i)) % loops: str(i) for i in range(100)}.values():
+                fill(node, tag, keys // loops)
+            limit = used(node) // part
+            client.call("CONFIG", "SET", "maxmemory", limit)
+            poll_until(lambda: used(node) <= limit and client.call("DBSIZE") == client.call("DBSIZE"), 60)
+            # The last keys of a storage shard can free a whole segment of its table.
+            assert limit - used(node) < loops * 24_000
 
 
 def test_a_command_on_all_storage_shards_is_served_while_all_loops_evict(make_node: MakeNode) -> None:
