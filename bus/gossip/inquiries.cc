@@ -72,7 +72,8 @@ void Inquiries::OnInquiry(LinkId link, const proto::Inquiry& inquiry) {
 
 void Inquiries::Describe(bool details, Inquirer inquirer) {
   Own& own = own_[details ? 1 : 0];
-  if (clock_.now() < own.good_until_ms) return Answer(inquirer, own.account);
+  // An operator who asks this node expects to see what has just happened on it.
+  if (inquirer.link != 0 && clock_.now() < own.good_until_ms) return Answer(inquirer, own.account);
   if (own.waiting.size() >= kMaxInquirers) {
     // Another member asks again; this node's own console is owed a reply.
     if (inquirer.link == 0) Reply(inquirer.number, OperatorReply::Kind::kError, "ERR this node is overloaded");

@@ -112,6 +112,17 @@ TEST(Inquiries, AThousandQuestionsAreOneGathering) {
   EXPECT_EQ(pair.Describes(), 2u);
 }
 
+TEST(Inquiries, ANodeDoesNotAnswerItselfFromTheCache) {
+  Pair pair;
+  pair.Inquire(1);
+  pair.rig.Step(DescribedEvent{false, "old"});
+  const uint64_t own = pair.rig.Command(InquireCommand{pair.own_id()});
+  ASSERT_EQ(pair.rig.ReplyTo(own), nullptr);
+  pair.rig.Step(DescribedEvent{false, "new"});
+  ASSERT_NE(pair.rig.ReplyTo(own), nullptr);
+  EXPECT_EQ(pair.rig.ReplyTo(own)->text, "new");
+}
+
 TEST(Inquiries, DetailsAreGatheredApart) {
   Pair pair;
   pair.Inquire(1, false);

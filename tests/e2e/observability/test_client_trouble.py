@@ -3,6 +3,7 @@
 import contextlib
 import pathlib
 import signal
+import time
 from collections.abc import Callable
 
 import pytest
@@ -73,6 +74,19 @@ def test_refused_writes_are_reported_until_they_end(make_node: Factory, directiv
     await_that(lambda: "no longer fail with " + code in timeline(node))
     assert "WRONGTYPE" not in timeline(node) and "BUSY" not in timeline(node)
     doctor.expect_keys(node)
+
+
+def test_the_doctor_sees_what_has_just_happened_on_its_node(make_node: Factory) -> None:
+    node = make_node(cluster_bootstrap="yes").start()
+    doctor.write_keys(node)
+    node.call("CONFIG", "SET", "maxmemory", 1)
+    with node.client() as client:
+        client.pipeline([["SET", "b", 1]] * 3)
+        # Failures are a problem only if they span a second.
+        time.sleep(1.5)
+        assert not doctor.findings(node, "clients-failing")
+        refusal, findings = client.pipeline([["SET", "b", 1], ["CLUSTER", "DOCTOR"]])
+    assert "OOM" in str(refusal) and "clients-failing" in str(findings)
 
 
 def test_refused_connections_are_failures_until_the_statistics_are_reset(make_node: Factory) -> None:
