@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "storage/base/mutex.h"
+#include "storage/base/parker.h"
 #include "storage/base/thread.h"
 
 namespace skein::node {
@@ -20,7 +21,8 @@ class SearchWorkers {
   // queries of one index never hold up the changes of another.
   enum class Kind : uint8_t { kQuery, kIndexing };
 
-  explicit SearchWorkers(uint32_t parallel_queries) : parallel_queries_(parallel_queries) {}
+  explicit SearchWorkers(uint32_t parallel_queries)
+      : parallel_queries_(parallel_queries), parkers_(parallel_queries + 1) {}
   ~SearchWorkers() { Stop(); }
 
   uint32_t parallel_queries() const { return parallel_queries_; }
@@ -41,7 +43,7 @@ class SearchWorkers {
 
  private:
   void Announce();
-  void Work();
+  void Work(storage::Parker& parker);
   bool MayStartQuery() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     return !queries_.empty() && running_queries_ < parallel_queries_;
   }
@@ -50,8 +52,9 @@ class SearchWorkers {
   const uint32_t parallel_queries_;
   std::atomic<uint32_t> started_{0};
   std::atomic<bool> unannounced_{false};
+  // One for each thread. Signalling a condition variable can block a client loop until a woken thread has run.
+  std::vector<storage::Parker> parkers_;
   storage::Mutex mutex_;
-  storage::CondVar wakeup_;
   std::deque<std::function<void()>> queries_ ABSL_GUARDED_BY(mutex_), indexing_ ABSL_GUARDED_BY(mutex_);
   uint32_t running_queries_ ABSL_GUARDED_BY(mutex_) = 0;
   bool indexing_is_next_ ABSL_GUARDED_BY(mutex_) = false;

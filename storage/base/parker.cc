@@ -20,10 +20,10 @@ void Parker::Park(std::chrono::nanoseconds limit) {
   depth_.store(kAwake, std::memory_order_relaxed);
 }
 
-void Parker::WakeNow() {
-  if (depth_.exchange(kAwake, std::memory_order_seq_cst) != kAwake) {
-    syscall(SYS_futex, reinterpret_cast<uint32_t*>(&depth_), FUTEX_WAKE_PRIVATE, 1, nullptr, nullptr, 0);
-  }
+bool Parker::WakeNow() {
+  if (depth_.exchange(kAwake, std::memory_order_seq_cst) == kAwake) return false;
+  syscall(SYS_futex, reinterpret_cast<uint32_t*>(&depth_), FUTEX_WAKE_PRIVATE, 1, nullptr, nullptr, 0);
+  return true;
 }
 
 }  // namespace skein::storage

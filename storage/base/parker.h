@@ -14,22 +14,19 @@ class Parker {
   enum Depth : uint32_t { kAwake = 0, kPause = 1, kNap = 2, kSleep = 3 };
 
   // ---- The thread that sleeps
-  // --------------------------------------------------------------------------------------------- Announces the sleep.
-  // Whatever would be a reason to stay awake is looked at after this and before Park.
+  // Announces the sleep. The thread must check for work after this call and before Park.
   void Prepare(Depth depth) { depth_.store(depth, std::memory_order_seq_cst); }
   void Cancel() { depth_.store(kAwake, std::memory_order_relaxed); }
   // Sleeps until woken, or for `limit`; may end early. Negative: no limit.
   void Park(std::chrono::nanoseconds limit);
 
   // ---- Any thread
-  // --------------------------------------------------------------------------------------------------------- Wakes the
-  // sleeper if it sleeps at least as deeply as `from`. The reason has been stored before, sequentially consistently.
-  void Wake(Depth from) {
-    if (depth_.load(std::memory_order_seq_cst) >= from) WakeNow();
-  }
+  // Wakes the thread if it sleeps at least as deeply as `from`, and returns whether this call woke it. It never blocks.
+  // The caller must have stored the reason before, with sequential consistency.
+  bool Wake(Depth from) { return depth_.load(std::memory_order_seq_cst) >= from && WakeNow(); }
 
  private:
-  void WakeNow();
+  bool WakeNow();
 
   std::atomic<uint32_t> depth_{kAwake};
 };
