@@ -16,7 +16,9 @@ uint64_t InfoField(TestClient& client, const std::string& name) {
 }
 
 TEST(Defrag, PacedWritesWaitSucceedAndAreReleasedWhenItIsTurnedOff) {
-  constexpr uint64_t kMaxmemory = 200 << 20;
+  constexpr uint64_t kMaxmemory = 50 << 20;
+  // More than a loop may allocate in a whole pass, so that the test does not depend on when in a pass it arrives.
+  constexpr size_t kLargeBytes = 6'000'000;
   TestNode node({.loops = 2, .shards = 4, .configure = [](Config* c) {
                    c->maxmemory = kMaxmemory;
                    c->clients_per_loop = 1;
@@ -33,7 +35,7 @@ TEST(Defrag, PacedWritesWaitSucceedAndAreReleasedWhenItIsTurnedOff) {
     TestClient own(node);
     // Alternating sizes, because a value of the same size would be overwritten in place.
     for (int i = 0; !stop; ++i) {
-      ASSERT_EQ(own.Ask({"SET", "large", std::string(i % 2 == 0 ? 2'000'000 : 10, 'v')}), "+OK\r\n");
+      ASSERT_EQ(own.Ask({"SET", "large", std::string(i % 2 == 0 ? kLargeBytes : 10, 'v')}), "+OK\r\n");
     }
   });
   uint64_t fragmented = kMaxmemory;
