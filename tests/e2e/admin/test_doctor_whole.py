@@ -69,6 +69,8 @@ def test_a_new_member_has_too_few_databases(make_cluster: Factory, make_node: Fa
     make_whole(first, 5)
     new = clusters.join(nodes, make_node(databases=5))
     doctor.apply(doctor.await_findings(first, "whole-database-unsupported", saying="at least 6")[0])
+    # A node that is killed before it has saved the other members starts alone.
+    new.call("CLUSTER", "SAVECONFIG")
     new.kill()
     new.directives["databases"] = 6
     new.start()
