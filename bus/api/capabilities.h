@@ -13,7 +13,7 @@ namespace skein::bus {
 // The value of NodeRecord::software in this release. Releases up to 0.2.0 send "skein", and later ones add their minor
 // version. A new field could not serve this purpose, because a node keeps the unknown fields of its own record after a
 // rollback.
-inline constexpr char kSoftware[] = "skein 5";
+inline constexpr char kSoftware[] = "skein 6";
 
 // Each value is the number in NodeRecord::software of the first release with that capability. Later releases keep it.
 enum class Capability : uint32_t {

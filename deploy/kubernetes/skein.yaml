@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -32,7 +32,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   maxUnavailable: 1
   selector:
@@ -47,7 +47,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   annotations:
     helm.sh/resource-policy: keep
     skein/primaries: "3"
@@ -81,7 +81,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   annotations:
     argocd.argoproj.io/sync-wave: "-1"
 immutable: true
@@ -99,7 +99,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -118,7 +118,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   type: ClusterIP
   selector:
@@ -135,7 +135,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   type: ClusterIP
   selector:
@@ -152,7 +152,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: skein
     app.kubernetes.io/name: skein
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   replicas: 6
   serviceName: skein-nodes
@@ -213,7 +213,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
-        image: skein:0.5.0
+        image: skein:0.6.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -282,7 +282,7 @@ spec:
         command:
         - skein-admin
         - kubernetes
-        image: skein:0.5.0
+        image: skein:0.6.0
         imagePullPolicy: IfNotPresent
         name: reload
         resources:
@@ -311,7 +311,7 @@ spec:
         command:
         - skein-admin
         - kubernetes
-        image: skein:0.5.0
+        image: skein:0.6.0
         imagePullPolicy: IfNotPresent
         name: secrets
         resources:

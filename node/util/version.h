@@ -4,7 +4,7 @@
 
 namespace skein::node {
 
-inline constexpr char kSkeinVersion[] = "0.5.0";
+inline constexpr char kSkeinVersion[] = "0.6.0";
 // The abbreviated git commit of this build, or zeros if it is unknown, and whether the checkout had uncommitted
 // changes.
 const char* BuildCommit();
