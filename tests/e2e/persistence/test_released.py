@@ -1,12 +1,14 @@
 """What a released version wrote opens whole, and what it offered by name is still there (tests/released)."""
 
+import json
 import pathlib
 import shutil
 
 import pytest
 
+import resp
 from conftest import skein_only
-from support import harness
+from support import graphs, harness, searches, standbys
 from support.admin_tool import Factory, admin, at
 from support.released_data import RELEASED, RELEASES, expected, held
 from support.waits import await_that, poll_until
@@ -98,6 +100,51 @@ def test_shared_state_opens_whole_and_goes_on(make_node: Factory, release: str) 
     node.kill()
     check(node.start())
     assert b"new" in node.call("ACL", "USERS")
+
+
+def with_features(make_node: Factory, release: str, name: str) -> harness.Node:
+    """Starts the node of `features` or its standby, and checks what both of them hold."""
+    node = opened(make_node, RELEASED / release, name, cluster_shared_state="yes", cluster_databases=16,
+                  cluster_secret="0123456789abcdef" * 2, aof_retention_seconds=2000000000,
+                  proxy_port=harness.free_port()).start()
+    node.await_state("ok")
+    assert graphs.restored(node) == 300
+    with node.client() as client:
+        assert client.call("DBSIZE") == 320
+        documents = client.pipeline([("JSON.GET", "item:%d" % n) for n in range(1, 321)])
+        assert list(map(json.loads, documents)) == [{"name": "hiking boots %d" % n, "n": n, "v": [n, 1]}
+                                                    for n in range(1, 321)]
+        assert client.call("FT.SEARCH", "items", "boots @n:[311 +inf]", "LIMIT", 0, 0) == [10]
+        assert client.call("FT.SEARCH", "shop", "*=>[KNN 1 @v $q]", "NOCONTENT", "PARAMS", 2, "q",
+                           searches.vector(77, 1), "DIALECT", 2) == [1, b"item:77"]
+        assert b"whole" in client.call("CLUSTER", "DATABASE", "LIST")[0]
+    with resp.Client(node.directives["proxy_port"]) as client:
+        await_that(lambda: client.call("SELECT", 1), node.log_text)
+        assert sorted(client.call("KEYS", "*")) == [b"a", b"b"]
+        assert client.call("MGET", "a", "b") == [b"1", b"2"]
+    return node
+
+
+@pytest.mark.parametrize("release", releases_with("features"))
+def test_a_cursor_continues_in_the_retained_log(make_node: Factory, release: str) -> None:
+    node = with_features(make_node, release, "features")
+    node.call("SET", "new", 1)
+    printed = harness.run([harness.admin_binary(), "changes", at(node), "--once",
+                           "--from", "@%s" % (RELEASED / release / "cursor")]).stdout
+    lines = [json.loads(line) for line in printed.splitlines() if line.startswith("{")]
+    assert not [line for line in lines if line["type"] == "resync"]
+    assert sorted(op["key"] for line in lines for op in line.get("ops", [])) == [
+        *("item:%d" % n for n in range(301, 321)), "new"]
+
+
+@pytest.mark.parametrize("release", releases_with("standby"))
+def test_a_standby_continues_without_a_copy(make_node: Factory, start_link: Factory, release: str) -> None:
+    source, standby = (with_features(make_node, release, name) for name in ("features", "standby"))
+    assert not standbys.writable(standby)
+    source.call("SET", "new", 1)
+    link = start_link(source, standby)
+    await_that(lambda: standby.call("GET", "new") == b"1", link.output)
+    assert link.copies() == 0
 
 
 @pytest.mark.unsanitized  # The allocator fields of INFO need jemalloc.
