@@ -41,6 +41,7 @@ class Plan:
     replicas: int = 0  # of each primary
     write_commit: str = "memory"
     unsharded: bool = False
+    formed: bool = True  # False until the first ops/up has joined the nodes and assigned the slots.
 
     @property
     def quorum(self) -> bool:
@@ -76,7 +77,7 @@ class Plan:
         return self.port + (port - self.port) % self.nodes
 
     def same(self, other):
-        return dataclasses.replace(self, binary=other.binary) == other
+        return dataclasses.replace(self, binary=other.binary, formed=other.formed) == other
 
     def words(self):
         text = "%d nodes from port %d" % (self.total, self.port)
@@ -85,6 +86,12 @@ class Plan:
         if self.unsharded:
             text += ", with --unsharded"
         return text if self.write_commit == "memory" else text + ", with --write-commit " + self.write_commit
+
+    def command(self) -> str:
+        """The command that starts this cluster."""
+        return "ops/up --nodes %d --replicas %d --port %d%s%s" % (
+            self.nodes, self.replicas, self.port, " --unsharded" if self.unsharded else "",
+            "" if self.write_commit == "memory" else " --write-commit " + self.write_commit)
 
     def save(self):
         aside = FOLDER / "cluster.json.new"
@@ -149,11 +156,14 @@ def wipe(plan):
     """Deletes the folders of a cluster that does not run."""
     for port in plan.ports:
         shutil.rmtree(node_folder(port), ignore_errors=True)
+    (FOLDER / SECRET_FILE).unlink(missing_ok=True)
     (FOLDER / "cluster.json").unlink(missing_ok=True)
 
 
 def make_secret() -> None:
     """Only while no node runs: nodes that were started without a secret would refuse one that has it."""
+    if (FOLDER / SECRET_FILE).exists():
+        return
     with open(FOLDER / SECRET_FILE, "w", encoding="ascii", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
         file.write(secrets.token_hex(32) + "\n")
 
@@ -201,7 +211,8 @@ def start_node(plan, port):
     """Starts one node's process and waits until it answers."""
     folder = node_folder(port)
     folder.mkdir(parents=True, exist_ok=True)
-    (folder / "skein.conf").write_text(_configuration(plan, port), encoding="utf-8")
+    if not (plan.formed and (folder / "skein.conf").exists()):  # It may hold the result of CONFIG REWRITE.
+        (folder / "skein.conf").write_text(_configuration(plan, port), encoding="utf-8")
     with open(folder / "node.log", "ab") as log:
         child = subprocess.Popen([plan.binary, "skein.conf"], cwd=folder, stdin=subprocess.DEVNULL, stdout=log,
                                  stderr=subprocess.STDOUT, start_new_session=True)
@@ -215,7 +226,7 @@ def start_node(plan, port):
                 client.call("PING")
                 return "answers"
         except resp.Error as error:
-            return "loads" if error.code == "LOADING" else None
+            return {"LOADING": "loads", "NOAUTH": "answers"}.get(error.code)
         except OSError:
             return None
 
@@ -236,6 +247,21 @@ def log_tail(port, lines=8):
     except OSError:
         return "  (no log)"
     return "\n".join("  " + line for line in text.splitlines()[-lines:])
+
+
+def needs_password(plan: Plan) -> bool:
+    """Whether a user has protected the cluster, so that this script cannot look into it."""
+    def refuses(port: int) -> bool:
+        try:
+            with resp.Client(port, timeout=5) as client:
+                client.call("PING")
+        except resp.Error as error:
+            return error.code == "NOAUTH"
+        except OSError:
+            pass
+        return False
+
+    return any(map(refuses, plan.ports))
 
 
 def spread(nodes):
@@ -331,7 +357,7 @@ def is_ok(plan, port):
     except (OSError, resp.Error):
         return False
     return (state["cluster_state"] == "ok" and state["cluster_slots_assigned"] == str(SLOTS)
-            and int(state["cluster_known_nodes"]) == plan.total)
+            and int(state["cluster_known_nodes"]) >= plan.total)
 
 
 def await_ok(plan):

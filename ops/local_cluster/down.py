@@ -1,4 +1,4 @@
-"""ops/down: stops the cluster that ops/up started, and nothing else. The data stays for `ops/up --keep-data`."""
+"""ops/down: stops the cluster that ops/up started, and nothing else. The data stays for the next ops/up."""
 
 import argparse
 import concurrent.futures
@@ -29,7 +29,7 @@ def main():
         if outcome == "killed":
             outcome = terminal.paint("did not exit within %d s of SIGTERM, killed with SIGKILL" % PATIENCE, "red")
         terminal.say("  127.0.0.1:%d  %s" % (port, outcome))
-    terminal.say("  the data stays in %s; `ops/up --keep-data` starts the same cluster again" % cluster.FOLDER)
+    terminal.say("  the data stays in %s; `%s` starts the same cluster again" % (cluster.FOLDER, plan.command()))
     return 1 if "killed" in outcomes else 0
 
 

@@ -1,6 +1,7 @@
-"""ops/up: builds Skein, starts a local cluster and runs a short load. A running cluster is not changed."""
+"""ops/up: builds Skein, starts a local cluster and runs a short load. It keeps the data of earlier runs."""
 
 import argparse
+import dataclasses
 import os
 import pathlib
 import shlex
@@ -42,8 +43,11 @@ def bring_up(options):
     before = cluster.Plan.load()
     alive = cluster.running(before) if before else []
     wanted = cluster.Plan(options.nodes, options.port, "", options.replicas, options.write_commit, options.unsharded)
-    if alive and not before.same(wanted):
+    if alive and (options.fresh or not before.same(wanted)):
         raise cluster.Problem("a cluster of %s is running; stop it first with ops/down" % before.words())
+    if before and not options.fresh and not before.same(wanted):
+        raise cluster.Problem("the existing data is for %s. Start that cluster with `%s`, or add --fresh to delete "
+                              "its data" % (before.words(), before.command()))
     # Cheap refusals come before the build.
     cluster.check_ports(wanted, alive)
 
@@ -53,22 +57,17 @@ def bring_up(options):
         binary, changed = built, False
     else:
         binary, changed = keep_binary(built)
-    plan = cluster.Plan(options.nodes, options.port, binary, options.replicas, options.write_commit, options.unsharded)
+    if before and options.fresh:
+        cluster.wipe(before)
+        before = None
+    plan = dataclasses.replace(wanted, binary=binary, formed=bool(before and before.formed))
 
-    if len(alive) == plan.total:
+    if len(alive) == plan.total and plan.formed:
         terminal.say("  the cluster is running already; nothing was changed")
         if changed:
-            terminal.say("  its nodes run an older build; `ops/down`, then `ops/up --keep-data` for the new one")
+            terminal.say("  its nodes run an older build; `ops/down`, then `%s` for the new one" % plan.command())
         return plan
 
-    # A node that died while the others live comes back on its own data; a cluster that was stopped begins anew,
-    # unless its data was asked for.
-    keep = bool(alive) or options.keep_data
-    if before and not keep:
-        cluster.wipe(before)
-    elif before and not before.same(plan):
-        raise cluster.Problem("the existing data is for %s; use the same options, or omit --keep-data"
-                              % before.words())
     plan.save()
     if not alive:
         cluster.make_secret()
@@ -77,14 +76,18 @@ def bring_up(options):
                                                    ", ".join(map(str, missing)))):
         for port in missing:
             cluster.start_node(plan, port)
+    if cluster.needs_password(plan):
+        return plan
     with terminal.Step("waiting for the nodes to find each other over the bus"
-                       if plan.unsharded or before and keep else
+                       if plan.unsharded or plan.formed else
                        "spreading the slots, and letting the nodes find each other over the bus"):
-        if before and keep:
+        if plan.formed:
             cluster.await_ok(plan)
             cluster.await_replicas(plan)
         else:
             cluster.form(plan)
+            plan = dataclasses.replace(plan, formed=True)
+            plan.save()
         cluster.await_quorum(plan)
         cluster.await_shared_state(plan)
     return plan
@@ -113,8 +116,9 @@ def main():
     parser.add_argument("--demo", action="store_true",
                         help="kill a primary under load, and show what the clients see; without --write-commit, the "
                              "cluster uses quorum-memory until the demo ends")
-    parser.add_argument("--keep-data", action="store_true",
-                        help="start a stopped cluster again with its data, instead of creating a new one")
+    data = parser.add_mutually_exclusive_group()
+    data.add_argument("--fresh", action="store_true", help="delete the data of a stopped cluster, and create a new one")
+    data.add_argument("--keep-data", action="store_true", help="start a stopped cluster with its data (the default)")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
     parser.add_argument("--conda", action="store_true",
                         help="build with conda-forge's compiler and libraries, without root; later runs do so too, "
@@ -123,8 +127,6 @@ def main():
     from local_cluster import demo, load  # They need redis-py, which --help does not install.
     run_demo = demo.run if options.write_commit else demo.run_in_quorum_mode
     options.write_commit = options.write_commit or "memory"
-    if options.keep_data and options.write_commit == "quorum-memory":
-        parser.error("with quorum-memory, a stopped cluster has no data to keep: omit --keep-data")
     if options.conda and not (bazel.ROOT / ".conda").exists():
         parser.error("conda-forge's packages are not installed: run ops/install conda")
     if options.unsharded and options.nodes not in (None, 1):
@@ -140,6 +142,10 @@ def main():
     try:
         with cluster.locked():
             plan = bring_up(options)
+            if cluster.needs_password(plan):
+                terminal.say("  the nodes are running, and need a password; check them with "
+                             "`REDISCLI_AUTH=PASSWORD ops/status`")
+                return 0
             with terminal.Step("a short load by a client that asks Sentinel for the primary" if plan.unsharded else
                                "a short load by a cluster client that follows MOVED"):
                 load.run(plan)

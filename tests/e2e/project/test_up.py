@@ -1,6 +1,7 @@
 """ops/up, ops/status, ops/down and ops/install."""
 
 import json
+import pathlib
 import re
 import socket
 import urllib.request
@@ -12,6 +13,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.ops_scripts import Ops, free_ports
+from support.waits import await_that
 
 pytestmark = pytest.mark.slow
 
@@ -53,14 +55,63 @@ def test_up_status_down(ops: Ops) -> None:
     code, said = ops("down")
     assert code == 0 and said.count("stopped") == 6, said
     assert all(harness.ports.is_free(port + step) for step in range(6))
-    code, said = ops("up", "--no-install", "--port", port, "--keep-data")
+    code, said = ops("up", "--no-install", "--port", port)
     assert code == 0, said
     assert harness.run(["redis-cli", "-p", port, "CLUSTER", "MYID"]).stdout == identity
     assert harness.run(["redis-cli", "-c", "-p", port, "GET", "mine"]).stdout.strip() == "1"
+    code, said = ops("up", "--no-install", "--port", port, "--fresh")
+    assert code == 1 and "ops/down" in said, said
     ops("down")
-    code, said = ops("up", "--no-install", "--port", port, "--nodes", 1, "--replicas", 0)
+    code, said = ops("up", "--no-install", "--port", port, "--nodes", 1, "--replicas", 0, "--fresh")
     assert code == 0 and "1 of 1 nodes up" in said, said
     assert harness.run(["redis-cli", "-c", "-p", port, "GET", "mine"]).stdout.strip() == ""
+
+
+@skein_only
+def test_other_options_delete_no_data(ops: Ops) -> None:
+    port = free_ports(2)
+    assert ops("up", "--no-install", "--port", port, "--nodes", 1, "--replicas", 0)[0] == 0
+    with resp.Client(port) as client:
+        client.call("SET", "mine", "kept")
+        client.call("CONFIG", "SET", "loglevel", "verbose")
+        client.call("CONFIG", "REWRITE")
+    ops("down")
+    code, said = ops("up", "--no-install", "--port", port, "--nodes", 2, "--replicas", 0)
+    assert code == 1 and "--fresh" in said, said
+    code, said = ops("up", "--no-install", *re.findall(r"`ops/up (.*?)`", said)[0].split())
+    assert code == 0, said
+    with resp.Client(port) as client:
+        assert client.call("GET", "mine") == b"kept"
+        assert client.call("CONFIG", "GET", "loglevel")[1] == b"verbose"
+
+
+@skein_only
+def test_a_cluster_with_a_password_starts_again(ops: Ops) -> None:
+    port = free_ports(1)
+    up = ("up", "--no-install", "--port", port, "--nodes", 1, "--replicas", 0)
+    assert ops(*up)[0] == 0
+    with resp.Client(port) as client:
+        client.call("SET", "mine", "kept")
+        client.call("CONFIG", "SET", "requirepass", "mine")
+    ops("down")
+    code, said = ops(*up)
+    assert code == 0 and "need a password" in said, said
+    with resp.Client(port) as client:
+        client.call("AUTH", "mine")
+        assert await_that(lambda: client.call("GET", "mine")) == b"kept"
+
+
+@skein_only
+def test_a_first_start_that_failed_is_finished(ops: Ops, tmp_path: pathlib.Path) -> None:
+    port = free_ports(2)
+    up = ("up", "--no-install", "--port", port, "--nodes", 2, "--replicas", 0)
+    obstacle = tmp_path / "cluster" / ("node-%d" % (port + 1))
+    obstacle.parent.mkdir()
+    obstacle.touch()
+    assert ops(*up)[0] == 1
+    obstacle.unlink()
+    code, said = ops(*up)
+    assert code == 0 and "2 of 2 nodes up, 16,384" in said, said
 
 
 @skein_only
@@ -94,13 +145,14 @@ def test_the_demo_uses_quorum_in_memory_and_leaves_the_cluster_as_it_was(ops: Op
 def test_up_starts_a_cache_that_fails_over_without_an_aof(ops: Ops) -> None:
     port = free_ports(8)
     up = ("up", "--no-install", "--port", port, "--write-commit", "quorum-memory")
-    code, said = ops(*up, "--keep-data")
-    assert code == 2 and "no data to keep" in said, said
     code, said = ops(*up, "--demo")
     assert code == 0 and "; 0 of them cannot be read" in said, said
     with resp.Client(port) as client:
         assert resp.fields(client.call("INFO", "persistence"))["aof_enabled"] == "0"
         assert resp.fields(client.call("CLUSTER", "INFO"))["cluster_quorum_in_sync"] == "2"
+    ops("down")
+    code, said = ops(*up)
+    assert code == 0, said
 
 
 @skein_only
