@@ -44,6 +44,7 @@ def test_skein_passes_a_round(tmp_path: pathlib.Path) -> None:
 
 
 @pytest.mark.parametrize("steps", ["stalled-connection cut-off-primary", "restart-in-batches tls-restart",
+                                   "start-stranger disable-user grow",
                                    "closed-port-then-primary hung-syncs-then-primary long-command-then-primary"])
 def test_a_shard_with_a_healthy_copy_serves(tmp_path: pathlib.Path, steps: str) -> None:
     said = rounds(tmp_path, "production --seed=1 --rounds=1 --timeout=3000 --only " + steps, 0)
@@ -85,6 +86,7 @@ def plant_faults(stage: Stage) -> str:
     await_true(lambda: all(map(is_out, stage.load.shared.groups())), 60, "the clients see no outage", 0.2)
     stage.site.follower.stop()
     node.call("ACL", "SETUSER", APP, "+append")
+    node.call("ACL", "SETUSER", APP, "%R~private:*")
     node.call("CONFIG", "SET", "maxmemory", ODD_LIMIT)
     return "faults planted"
 
@@ -116,7 +118,8 @@ def findings_fixture(tmp_path_factory: pytest.TempPathFactory) -> str:
     "lost: .*whole:0", "torn write: .*whole:1", "restore differs: .*whole:0", "mirror differs: .*whole:1:second",
     "revoked login works: .* the ordinary port of node-5", "revoked login works: .* the proxy-port of node-0",
     "revoked login works: .* the console of", "revoked session lasts: .* the ordinary port",
-    "revoked session lasts: .* the proxy-port", "unreported outage: the doctor saw no problem"])
+    "revoked session lasts: .* the proxy-port", "foreign key shown: SCAN.* on proxy-port",
+    "foreign key shown: CLUSTER GETKEYSINSLOT", "unreported outage: the doctor saw no problem"])
 def test_a_planted_fault_is_found(findings: str, finding: str) -> None:
     assert re.search("^" + finding, findings, re.MULTILINE), findings
 

@@ -97,6 +97,15 @@ def revoke_while_node_is_down(stage: Stage) -> str:
 
 
 @step(OPERATOR)
+def disable_user(stage: Stage) -> str:
+    """Sets a user that is logged in on every port to off."""
+    guest = add_user(stage)
+    _change_user(stage, "setuser", guest[0], "off")
+    stage.revoke(guest, "the password of a disabled user")
+    return "%s disabled" % guest[0]
+
+
+@step(OPERATOR)
 def fail_to_change_password(stage: Stage) -> str:
     """Sends a CONFIG SET with a new password and a port that the node may not open; the password must not change."""
     node, password = stage.member(), new_password()
