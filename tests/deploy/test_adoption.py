@@ -85,7 +85,7 @@ def under_sentinel(make_node: Factory, target: Cluster, folder: pathlib.Path) ->
     with filled(source.primary) as load, importing(folder, source.sentinels[0], target, "--sentinel", "shop") as tool:
         load.await_more()
         for sentinel in source.sentinels:
-            sentinel.call("SENTINEL", "SET", "shop", "down-after-milliseconds", 3660000)
+            sentinel.call("SENTINEL", "SET", "shop", "down-after-milliseconds", 1814460000)
         tool.cut_over()
     return source.primary, load
 

@@ -92,7 +92,7 @@ Command ImportCommand() {
           "If the source refuses PSYNC or cannot be paused, you must stop its writers before the cutover.\n",
       .options = {{"--cutover", "", "cut over as soon as the copy is verified"},
                   {"--cutover-timeout", "MS", "resume writes if a cutover takes longer (default 1000)"},
-                  {"--hold", "SECONDS", "how long the source stays paused after the cutover (default 3600)"},
+                  {"--hold", "SECONDS", "how long the source stays paused after the cutover (default: three weeks)"},
                   {"--method", "METHOD", "replication or scan (default: replication, if the source allows PSYNC)"},
                   {"--no-pause", "", "never pause the source; you stop its writers before the cutover"},
                   {"--replace", "", "overwrite and delete the target's data, as after an interrupted import"},

@@ -219,7 +219,10 @@ void ReportCutover(const ImportRun& run, Clock::duration took, Output& output) {
 
 absl::StatusOr<CutoverLimits> ReadCutoverLimits(const Arguments& arguments) {
   ASSIGN_OR_RETURN(const int64_t timeout, arguments.Integer("--cutover-timeout", 1000, 10, 20'000));
-  ASSIGN_OR_RETURN(const int64_t hold, arguments.Integer("--hold", 3600, 1, int64_t{30} * 86400));
+  // A write that the source accepts after the pause is lost, so the pause should outlast the source. A Sentinel must
+  // tolerate it, and reads that time from its file as a 32-bit number of milliseconds.
+  constexpr std::chrono::seconds kDefaultHold = std::chrono::weeks(3);
+  ASSIGN_OR_RETURN(const int64_t hold, arguments.Integer("--hold", kDefaultHold.count(), 1, int64_t{30} * 86400));
   return CutoverLimits{std::chrono::milliseconds(timeout), std::chrono::seconds(hold)};
 }
 

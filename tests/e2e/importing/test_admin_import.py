@@ -33,7 +33,7 @@ def test_keys_and_later_writes_are_imported(make_node: Factory, make_cluster: Fa
     tool = start_import(source, target[0])
     tool.await_line("In sync")
     call_all(source, "DEL deleted", "RPUSH added a b")
-    tool.cut_over()
+    assert tool.cut_over()["hold_seconds"] == 21 * 86400
     assert content(target) == content([source]) and is_paused(source)
 
 

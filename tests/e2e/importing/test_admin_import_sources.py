@@ -213,7 +213,7 @@ def test_a_source_under_sentinel_and_a_job_queue(make_node: Factory, make_cluste
 @pytest.mark.extras
 def test_no_cutover_from_a_deposed_primary(make_node: Factory, start_import: Factory, peer: str,
                                            options: list[str]) -> None:
-    source, target = Watched(make_node, peer, 2, down_after=4000000), empty_target(make_node)
+    source, target = Watched(make_node, peer, 2, down_after=1814460000), empty_target(make_node)
     call_all(source.primary, "SET early 1", "WAIT 1 0")
     tool = start_import(source.sentinels[0], target, "--sentinel", "shop", *options)
     tool.await_line("In sync")
