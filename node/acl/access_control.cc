@@ -23,6 +23,13 @@ const User* RecheckFor(const User& user, const Login& login) {
   return recheck != nullptr && login.user_version < recheck->version() ? recheck : nullptr;
 }
 
+// Whether a connection of the user `before` stays open now that `newest` has that name.
+bool KeepsLogin(const User& before, const User& newest, const Login& login) {
+  if (login.kind == Login::Kind::kNone && before.name() == kDefaultUser) return true;
+  const User* const recheck = RecheckFor(newest, login);
+  return newest.id() == before.id() && (recheck == nullptr || recheck->Accepts(login));
+}
+
 }  // namespace
 
 AccessControl::AccessControl(CommandTable commands, CommandLookup lookup, DescribeClient describe_client)
@@ -71,7 +78,8 @@ void AccessControl::Put(std::string_view name, UserRules rules, UserPtr recheck)
   }
   user->MarkOutdated();
   if (recheck == nullptr) recheck = user->recheck();
-  user = std::make_shared<User>(user->name(), user->id(), std::move(rules), user->version() + 1, std::move(recheck));
+  const uint64_t id = user->rules().enabled && !rules.enabled ? next_id_++ : user->id();
+  user = std::make_shared<User>(user->name(), id, std::move(rules), user->version() + 1, std::move(recheck));
 }
 
 absl::Status AccessControl::SetUser(std::string_view name, Args rules) {
@@ -211,7 +219,7 @@ void AccessControl::AuthenticateByCertificate(const std::vector<std::string>& na
 }
 
 bool AccessControl::Revokes(UserPtr user, const Login& login, const CommandSpec* stream) const {
-  if (!Refresh(&user)) return true;
+  if (user->outdated() ? !Replace(&user, &login) : user->id() == kDeletedId) return true;
   const User* const recheck = RecheckFor(*user, login);
   if (recheck == nullptr) return false;
   if (!recheck->Accepts(login)) return true;
@@ -220,13 +228,21 @@ bool AccessControl::Revokes(UserPtr user, const Login& login, const CommandSpec*
   return bool{recheck->Check(*stream, argv, 0)};
 }
 
-bool AccessControl::Replace(UserPtr* user, const Login& login) const {
+bool AccessControl::Replace(UserPtr* user, const Login* login) const {
   UserPtr newest = Find((*user)->name());
-  const User* const recheck = newest != nullptr ? RecheckFor(*newest, login) : nullptr;
-  const bool exists =
-      newest != nullptr && newest->id() == (*user)->id() && (recheck == nullptr || recheck->Accepts(login));
-  *user = exists ? std::move(newest) : std::make_shared<User>((*user)->name(), kDeletedId, UserRules({commands_}));
-  return exists;
+  const bool valid =
+      newest != nullptr && (login != nullptr ? KeepsLogin(**user, *newest, *login) : newest->id() == (*user)->id());
+  *user = valid ? std::move(newest) : std::make_shared<User>((*user)->name(), kDeletedId, UserRules({commands_}));
+  return valid;
+}
+
+bool AccessControl::Replace(ClientState* client) const {
+  if (!Replace(&client->account, &client->login)) return false;
+  const User& user = *client->account;
+  // The default user needed a password when the client connected. From now on, the client runs as that user.
+  if (client->login.kind == Login::Kind::kNone && user.rules().enabled && user.rules().nopass)
+    client->login = {Login::Kind::kNoPassword, user.version()};
+  return true;
 }
 
 // ---- Denials

@@ -53,8 +53,8 @@ class AccessControl {
   size_t DeleteUsers(Args names);
   // Defines and deletes users. The default user is never deleted.
   void Update(UserDefinitions defined, const std::vector<std::string>& deleted);
-  // Revokes the existing logins of these users that their present rules would refuse. An ordinary ACL change keeps
-  // existing logins, as in Redis; this method is for a change that has reached the node late.
+  // Revokes the existing logins of these users that their present rules would refuse. An ordinary change of
+  // passwords keeps existing logins; this method is for a change that has reached the node late.
   void RecheckLogins(const std::vector<std::string>& names);
   void SetRequirepass(const std::string& password);
   // Replaces all users with those that the configuration or its aclfile defines.
@@ -77,14 +77,16 @@ class AccessControl {
   UserPtr Authenticate(std::string_view name, std::string_view password, std::string_view command, Session* session);
   // Logs the client in as the first of these users that exists and is enabled.
   void AuthenticateByCertificate(const std::vector<std::string>& names, Session& session);
-  // Replaces an outdated user. Returns false if the user was deleted; the replacement then has no permissions.
+  // Replaces an outdated user. Returns false if the user has been deleted or disabled since, even if it is back by now.
+  // The replacement then has no permissions.
   bool Refresh(UserPtr* user) const { return !(*user)->outdated() ? (*user)->id() != kDeletedId : Replace(user); }
-  // The same, but it also returns false if the client's login has been revoked.
+  // The same, but it also returns false if the client's login has been revoked. A client that has not logged in
+  // outlasts the disabling of the default user.
   bool Refresh(ClientState* client) const {
     if (!client->account->outdated()) return client->account->id() != kDeletedId;
-    return Replace(&client->account, client->login);
+    return Replace(client);
   }
-  // Whether a connection has to be closed, because `user` has been deleted or RecheckLogins has revoked the login.
+  // Whether a connection has to be closed: `user` has been deleted or disabled, or RecheckLogins has revoked the login.
   // `stream`, unless null, is a keyless command that keeps sending data to the connection. The user must still be
   // allowed to run that command too.
   bool Revokes(UserPtr user, const Login& login, const CommandSpec* stream = nullptr) const;
@@ -107,7 +109,8 @@ class AccessControl {
   static constexpr uint64_t kDeletedId = 0, kSuperuserId = 1, kMemberId = 2;
 
   void Put(std::string_view name, UserRules rules, UserPtr recheck = nullptr) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  bool Replace(UserPtr* user, const Login& login = {}) const;
+  bool Replace(UserPtr* user, const Login* login = nullptr) const;
+  bool Replace(ClientState* client) const;
   std::string Deny(const Denial& denial, const User& user, const CommandSpec& spec, Args argv, AclContext context,
                    Session* session);
   void Record(Denial::Reason reason, AclContext context, std::string object, std::string_view user, Session* session);

@@ -54,7 +54,7 @@ struct UserDigests {
 
 class User {
  public:
-  // `id` stays the same while the user exists, and is never reused.
+  // `id` stays the same until the user is deleted or disabled, which ends its logins. It is never reused.
   // `version` grows with each change.
   User(std::string name, uint64_t id, UserRules rules, uint64_t version = 0,
        std::shared_ptr<const User> recheck = nullptr);

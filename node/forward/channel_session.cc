@@ -36,7 +36,7 @@ bool ChannelSession::input_is_counted_elsewhere() const { return link_ != nullpt
 std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
   UserPtr user = context_->loop->loops().acl().Find(identity.user);
   const char* const fault = user == nullptr                                                       ? "does not exist"
-                            : !user->rules().enabled && !identity.has(ChannelIdentity::kDisabled) ? "is disabled"
+                            : !user->rules().enabled                                              ? "is disabled"
                             : !user->rules().nopass && identity.has(ChannelIdentity::kNoPassword) ? "needs a password"
                                                                                                   : nullptr;
   if (fault != nullptr) {
@@ -52,9 +52,8 @@ std::string ChannelSession::LogIn(const ChannelIdentity& identity) {
   if (!storage::IsDatabaseId(identity.db, storage::IsWhole(identity.db) ? config.databases : UsableDatabases(config)))
     return "ERR DB index is out of range on the node that owns the key: raise its cluster-databases for a sharded "
            "database, or its databases for a whole one";
-  const Login::Kind kind = identity.has(ChannelIdentity::kDisabled)     ? Login::Kind::kNone
-                           : identity.has(ChannelIdentity::kNoPassword) ? Login::Kind::kNoPassword
-                                                                        : Login::Kind::kVouched;
+  const Login::Kind kind =
+      identity.has(ChannelIdentity::kNoPassword) ? Login::Kind::kNoPassword : Login::Kind::kVouched;
   node::LogIn(std::move(user), {kind}, &s_.st);
   return "";
 }

@@ -67,7 +67,7 @@ LinkParse TakeLinkFrame(std::string_view* input, size_t max_payload, LinkFrame* 
 struct ChannelIdentity {
   enum Flag : uint8_t {
     kNoPassword = 1,  // the user needs no password on the entry node
-    kDisabled = 2,    // the user has been disabled on the entry since the client logged in
+    // The value 2 is reserved, because an owner that runs 0.5.0 takes it as permission to admit a disabled user.
     kNoTouch = 4,
     kNoEvict = 8,
     kAsking = 16,  // as if ASKING had been sent

@@ -1,8 +1,10 @@
 // skein-admin acl: compares and changes the users of all nodes.
 #include <algorithm>
+#include <span>
 
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
+#include "ops/admin/data/command_table.h"
 #include "ops/admin/node_set.h"
 #include "ops/admin/redaction.h"
 
@@ -48,6 +50,24 @@ absl::Status ValidateRules(Connection& connection, Words command, bool last_is_s
   return only_the_probe_failed ? absl::OkStatus() : WithoutPasswords(connection.Check(reply));
 }
 
+// Whether the last of the rules `on`, `off` and `reset` disables the user. A selector can contain none of them.
+bool Disables(std::span<const std::string> rules) {
+  bool disables = false;
+  for (const std::string& rule : rules) {
+    const std::string word = Lowercase(rule);
+    if (word == "on" || word == "off" || word == "reset") disables = word != "on";
+  }
+  return disables;
+}
+
+// The nodes would close the tool's connections, so it could neither save the change nor confirm it.
+absl::Status RefuseOwnUser(Connection& connection, const std::string& user) {
+  ASSIGN_OR_RETURN(const Reply own, connection.Try({"ACL", "WHOAMI"}));
+  if (own.is_error() || own.text != user) return absl::OkStatus();
+  return absl::AbortedError(connection.address().Text() + ": cannot disable " + Quote(user) +
+                            ": log in as another user");
+}
+
 // `users` are to be deleted. The command is checked by deleting the default user, which is always refused.
 absl::Status ValidateDeletion(Connection& connection, const std::vector<std::string>& users) {
   ASSIGN_OR_RETURN(const Reply reply, connection.Try({"ACL", "DELUSER", "default"}));
@@ -57,7 +77,7 @@ absl::Status ValidateDeletion(Connection& connection, const std::vector<std::str
     if (user != "default" && user != own.text) continue;
     return absl::AbortedError(
         connection.address().Text() + ": cannot delete " + Quote(user) +
-        (user == "default" ? ": disable it with setuser default off" : ": log in as another user"));
+        (user == "default" ? ": as another user, disable it with setuser default off" : ": log in as another user"));
   }
   return absl::OkStatus();
 }
@@ -79,6 +99,7 @@ absl::Status ChangeUsers(const Arguments& arguments, bool deleting, const std::v
   change.validate = [&](Connection& connection) -> absl::Status {
     RETURN_IF_ERROR(deleting ? ValidateDeletion(connection, operands)
                              : ValidateRules(connection, command, arguments.Has("-x")));
+    if (!deleting && Disables(std::span(operands).subspan(1))) RETURN_IF_ERROR(RefuseOwnUser(connection, operands[0]));
     if (!save) return absl::OkStatus();
     ASSIGN_OR_RETURN(has_acl_file[connection.address()], HasAclFile(connection));
     return has_acl_file[connection.address()] ? absl::OkStatus() : CheckHasConfigFile(connection);

@@ -142,10 +142,10 @@ def test_passwords_rotate_without_an_outage(node: harness.Node) -> None:
             run(admin, "ACL SETUSER app <pw")
         assert run(node, "AUTH app pw").startswith("WRONGPASS") and old.call("PING") == b"PONG"
         assert run(node, "PING").startswith("NOAUTH") and run(node, "AUTH first") == b"OK"
+        assert "new-secret" not in str(admin.call("SLOWLOG", "GET", -1)) + node.log_text()
         run(admin, "ACL SETUSER default off")
         assert run(node, "AUTH first").startswith("WRONGPASS")
         assert old.call("RESET") == b"RESET" and run(old, "PING").startswith("NOAUTH")
-        assert "new-secret" not in str(admin.call("SLOWLOG", "GET", -1)) + node.log_text()
 
 
 def test_a_grant_of_an_unknown_json_or_bloom_command_loads_and_grants_nothing(make_node: MakeNode) -> None:

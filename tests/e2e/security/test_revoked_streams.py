@@ -23,6 +23,8 @@ MakeNode = Callable[..., harness.Node]
 # The users, and what happens to them while a node is down.
 CHANGES = {"rotated": "<old", "disabled": "off", "demoted": "-@admin -@dangerous", "kept": ">new"}
 
+REVOCATIONS = pytest.mark.parametrize("revocation", ["DELUSER app", "SETUSER app off"])
+
 
 def await_end(client: resp.Client) -> None:
     with contextlib.suppress(ConnectionResetError):
@@ -31,15 +33,16 @@ def await_end(client: resp.Client) -> None:
 
 # ---- Changes that arrive in time
 
+@REVOCATIONS
 @pytest.mark.parametrize("stream", ["SYNC", "PSYNC ? -1", "CHANGEFEED 1 NOW"])
-def test_deleting_a_user_ends_its_stream(make_alone: MakeNode, stream: str) -> None:
+def test_revoking_a_user_ends_its_stream(make_alone: MakeNode, stream: str, revocation: str) -> None:
     node = make_alone(client_loops=2).start()
     node.call("ACL", "SETUSER", "app", "on", ">old", *EVERYTHING)
     with node.client() as client:
         client.call("AUTH", "app", "old")
         client.send(*stream.split())
         assert client.socket.recv(1) not in (b"", b"-")
-        node.call("ACL", "DELUSER", "app")
+        node.call("ACL", *revocation.split())
         await_end(client)
 
 
@@ -61,12 +64,13 @@ def test_a_stream_that_begins_while_its_user_is_deleted_ends_too(make_node: Make
 
 
 @pytest.mark.slow
+@REVOCATIONS
 @pytest.mark.parametrize("dialler", ["source", "target"])
-def test_deleting_a_user_fails_its_migration(make_node: MakeNode, dialler: str) -> None:
+def test_revoking_a_user_fails_its_migration(make_node: MakeNode, dialler: str, revocation: str) -> None:
     source, target, replica = clusters.form([make_node(cluster_node_timeout=60000) for _ in range(3)], "PP1")
     dialling, accepting = (source, target) if dialler == "source" else (target, source)
-    accepting.call("ACL", "SETUSER", "mover", "on", ">old", "+cluster|syncslots")
-    dialling.call("CONFIG", "SET", "masteruser", "mover", "masterauth", "old")
+    accepting.call("ACL", "SETUSER", "app", "on", ">old", "+cluster|syncslots")
+    dialling.call("CONFIG", "SET", "masteruser", "app", "masterauth", "old")
     source.call("SET", "b", "value")
     slot = harness.key_slot("b")
     replica.freeze()  # the migration waits for it
@@ -75,9 +79,9 @@ def test_deleting_a_user_fails_its_migration(make_node: MakeNode, dialler: str) 
     else:
         target.call("CLUSTER", "MIGRATION", "IMPORT", slot, slot)
     await_that(lambda: stored(target, [slot]) == 1)
-    accepting.call("ACL", "SETUSER", "mover", "resetpass")  # this only prevents new logins
+    accepting.call("ACL", "SETUSER", "app", "resetpass")  # this only prevents new logins
     assert jobs(accepting)[0]["message"] == ""
-    accepting.call("ACL", "DELUSER", "mover")
+    accepting.call("ACL", *revocation.split())
     assert "revoked" in jobs(accepting)[0]["message"]
     replica.process.send_signal(signal.SIGCONT)
     assert ended(source)["state"] == ended(target)["state"] == "failed"
