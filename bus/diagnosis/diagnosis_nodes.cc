@@ -240,7 +240,8 @@ void CheckReplicaAuth(const Cluster& cluster, NodeIndex replica, Findings* out) 
                     " its primary ", cluster.Name(primary),
                     status.lacks_masterauth() ? ": masterauth is not set" : ": masterauth or masteruser is refused"),
        "Set masterauth to the primary's password, or to an empty string if it has none. The user (masteruser) needs "
-       "+psync. Do the same on the primary, which needs it after a failover, and in the configuration files.",
+       "+psync, and must not be limited to some keys. Do the same on the primary, which needs it after a failover, "
+       "and in the configuration files.",
        {cluster.Command(replica, "CONFIG SET masterauth NEW_PASSWORD")}});
 }
 

@@ -36,6 +36,11 @@ bool StandsFor(std::string_view rule, bool allow, std::string_view name) {
 
 absl::Status AclSyntaxError() { return absl::InvalidArgumentError("Syntax error"); }
 
+bool CopiesAllKeys(const CommandSpec& spec) {
+  constexpr std::string_view kNames[] = {"sync", "psync", "logsync", "slotflow"};
+  return std::ranges::count(kNames, std::string_view(spec.name)) != 0;
+}
+
 absl::Status TooManyAclItems() {
   return absl::InvalidArgumentError(Cat("A user can have at most ", kMaxAclItems, " entries of this kind"));
 }
@@ -109,8 +114,7 @@ bool CommandRules::AllowsFirstArgument(const CommandSpec& spec, Args argv) const
 
 bool CommandRules::BypassesKeyPatterns() const {
   const auto bypasses = [](const CommandSpec* spec) {
-    constexpr std::string_view kNames[] = {"sync", "psync", "logsync", "slotflow", "setuser"};
-    return std::ranges::count(kNames, std::string_view(spec->name)) != 0;
+    return CopiesAllKeys(*spec) || std::string_view(spec->name) == "setuser";
   };
   return allows_all() || std::any_of(allowed_.begin(), allowed_.end(), bypasses);
 }

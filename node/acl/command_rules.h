@@ -21,6 +21,9 @@ inline constexpr size_t kMaxAclItems = 10'000;
 absl::Status AclSyntaxError();
 absl::Status TooManyAclItems();
 
+// Whether the command gives its client a copy of the data that no key pattern filters.
+bool CopiesAllKeys(const CommandSpec& spec);
+
 class CommandRules {
  public:
   // `rule` begins with + or -. Call Compile after the last one.

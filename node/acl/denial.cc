@@ -14,6 +14,7 @@ std::string Denial::Explain(std::string_view user, const CommandSpec& spec, Args
   const std::string prefix = Cat("User ", user, " has no permissions to ");
   if (reason == Reason::kCommand) return Cat(prefix, "run the '", FullName(spec), "' command");
   if (reason == Reason::kDatabase) return Cat(prefix, "access database", position == 0 ? "" : Cat(" ", argv[position]));
+  if (position == 0) return Cat(prefix, "read all keys, which the '", FullName(spec), "' command would copy");
   return Cat(prefix, "access the '", argv[position], reason == Reason::kChannel ? "' channel" : "' key");
 }
 
@@ -31,7 +32,8 @@ std::string Denial::Error(std::string_view user, const CommandSpec& spec, Args a
         : reason == Reason::kChannel ? "access one of the channels used as arguments"
                                      : "access the database");
   }
-  const std::string text = reason == Reason::kCommand   ? Explain(user, spec, argv)
+  const bool names_command = reason == Reason::kCommand || (reason == Reason::kKey && position == 0);
+  const std::string text = names_command                ? Explain(user, spec, argv)
                            : reason == Reason::kKey     ? "No permissions to access a key"
                            : reason == Reason::kChannel ? "No permissions to access a channel"
                                                         : "No permissions to access database";

@@ -23,7 +23,7 @@ struct Denial {
   enum class Reason : uint8_t { kNone, kDatabase, kCommand, kKey, kSortPattern, kChannel, kPassword, kCertificate };
 
   Reason reason = Reason::kNone;
-  uint32_t position = 0;  // of the offending argument
+  uint32_t position = 0;  // of the offending argument; 0 with kKey: the command needs all keys
 
   explicit operator bool() const { return reason != Reason::kNone; }
   auto operator<=>(const Denial&) const = default;

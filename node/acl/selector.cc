@@ -133,6 +133,7 @@ Denial Selector::Check(const CommandSpec& spec, Args argv, uint32_t db) const {
     if (const Denial denial = CheckDatabases(spec, argv, db)) return denial;
   }
   if ((spec.flags & kFlagNoAuth) == 0 && !commands_.Allows(spec, argv)) return {Reason::kCommand};
+  if ((spec.flags & kFlagAdmin) != 0 && CopiesAllKeys(spec) && !MayCopyEverything()) return {Reason::kKey};
   if ((spec.flags & kFlagPubsub) != 0) return all_channels_ ? Denial() : CheckChannels(spec, argv);
   return all_keys_ || AllowsOnlyKey(spec, argv) ? Denial() : CheckKeys(spec, argv);
 }
@@ -154,6 +155,13 @@ bool Selector::AllowsPrefix(std::string_view prefix, bool writes) const {
   return all_keys_ || std::ranges::any_of(keys_, [&](const KeyPattern& pattern) {
            return (pattern.access & needed) == needed && EndsWithWildcard(pattern.glob) && pattern.Matches(prefix);
          });
+}
+
+bool Selector::AllowsReadingMatches(uint32_t db, std::string_view glob) const {
+  if (GlobIsLiteral(glob)) return AllowsReading(db, glob);
+  const auto is_same = [glob](const KeyPattern& each) { return each.glob == glob && (each.access & kRead) != 0; };
+  return AllowsDatabase(db) &&
+         (AllowsPrefix(GlobPrefix(glob), /*writes=*/false) || std::ranges::any_of(keys_, is_same));
 }
 
 bool Selector::AllowsDatabase(uint32_t db) const {

@@ -35,10 +35,14 @@ class Selector {
   bool AllowsReading(uint32_t db, std::string_view key) const;
   // Whether one pattern allows reading, and perhaps writing, every possible key that starts with the prefix.
   bool AllowsPrefix(std::string_view prefix, bool writes) const;
+  // Whether one pattern allows reading every possible key that matches `glob`. This errs towards false.
+  bool AllowsReadingMatches(uint32_t db, std::string_view glob) const;
   bool AllowsDatabase(uint32_t db) const;
   // Whether the selector allows reading every key of every database.
   bool ReadsEverything() const { return !databases_ && ReadsAllNames(); }
   bool ReadsSomeKeys() const;
+  // The user of a replica or an archive has no rules about keys or databases. Other rules must cover all keys.
+  bool MayCopyEverything() const { return !databases_ && (keys_.empty() || ReadsAllNames()); }
   bool ReachesData() const { return all_keys_ || !keys_.empty() || commands_.BypassesKeyPatterns(); }
 
   // These return rules that reproduce the permissions.

@@ -28,6 +28,7 @@ namespace skein::node {
 class Loop;
 class Node;
 class Session;
+class User;
 class ValueReferences;
 struct CommandSpec;
 struct Config;
@@ -99,6 +100,9 @@ struct Call {
 
   // Some of the keys behind the first, already hashed, in the order of the arguments. key() takes them off.
   mutable std::span<const storage::Key> further_keys = {};
+
+  // With `caller.scripted`: the user that runs the script, or null if it has all permissions.
+  const User* script_user = nullptr;
 
   // The argument as a key, which is hashed unless that has been done.
   storage::Key key(size_t i) const {

@@ -34,11 +34,7 @@ absl::StatusOr<std::vector<Selector>> FeedAccess::Selectors(bool readable) const
     if (std::ranges::any_of(selectors, &Selector::ReadsSomeKeys)) return selectors;
     return refusal(" may read no keys; give it a key pattern such as %R~*");
   }
-  // The user of an archive has +changefeed and no key patterns, as that of a replica has +psync.
-  const auto unlimited = [](const Selector& each) {
-    return each.ReadsEverything() || (each.DescribeKeys().empty() && each.DescribeDatabases().empty());
-  };
-  if (std::ranges::any_of(selectors, unlimited)) return selectors;
+  if (std::ranges::any_of(selectors, &Selector::MayCopyEverything)) return selectors;
   return refusal(" may read only some keys, but this feed would send all of them");
 }
 

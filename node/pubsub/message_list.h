@@ -17,6 +17,7 @@ namespace skein::node {
 
 struct ListedMessage {
   // An invalidation has its key in `channel`, and an array of Trackers::Recipient or a Broadcast in `text`.
+  // A line for monitors has its CommandFootprint in `channel`.
   enum class Kind : uint8_t {
     kChannel,
     kShardChannel,

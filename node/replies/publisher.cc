@@ -6,7 +6,10 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/acl/visibility.h"
 #include "node/api/peer_answers.h"
+#include "node/runtime/loops.h"
+#include "node/stats/command_logs.h"
 
 namespace skein::node {
 namespace {
@@ -47,6 +50,16 @@ bool ComesAnotherWay(const ClientSession& s, const ListedMessage& message, const
     return false;
   if (message.sharded()) return s.st.proxied && IsOfAnotherShard(message.channel, home.topology());
   return message.kind == Kind::kKeyspaceEvent ? !home.routing().is_primary() : s.st.forwarded;
+}
+
+// A line is `+TIME [DB SOURCE] "WORD" ...`.
+void EncodeMonitorLine(std::string_view line, Disclosure shown, ReplyWriter& reply) {
+  if (shown == Disclosure::kNothing) return;
+  const size_t begin = line.find(' ', line.find('[')) + 1, end = line.find("] \"", begin);
+  if (shown == Disclosure::kEverything || line.substr(begin, end - begin) == "lua") return reply.Raw(line);
+  reply.Raw(line.substr(0, begin));
+  reply.Raw(kUnknownAddress);
+  reply.Raw(line.substr(end));
 }
 
 }  // namespace
@@ -289,12 +302,25 @@ void Publisher::CloseForLoss(ClientSession& s) {
   s.Close(/*after_replies=*/false);
 }
 
+UserPtr Publisher::RestrictedUserOf(ClientSession& s) const {
+  if (s.st.account->needs_no_check()) return nullptr;
+  const AccessControl& acl = loop_->loops().acl();
+  // A running transaction or script may be using the session's outdated user.
+  if (!s.executing) acl.Refresh(&s.st);
+  UserPtr user = s.st.account;
+  acl.Refresh(&user);
+  return user->allows_all() ? nullptr : user;
+}
+
 void Publisher::DeliverOne(const ListedMessage& message) {
   const Channel* last_pattern = nullptr;
   for (Buffer& text : encoded_) text.Clear();
   const auto send = [&](Subscriber& subscriber, const Channel* pattern) {
     auto& s = *static_cast<ClientSession*>(subscriber.owner);
     if (ComesAnotherWay(s, message, *home_)) return;
+    if (const UserPtr user = message.kind == Kind::kKeyspaceEvent ? RestrictedUserOf(s) : nullptr) {
+      if (!Visibility(*user).ShowsKeyspaceEvent(message.channel, message.text)) return;
+    }
     if (std::exchange(last_pattern, pattern) != pattern) {
       for (Buffer& text : encoded_) text.Clear();
     }
@@ -307,8 +333,8 @@ void Publisher::DeliverOne(const ListedMessage& message) {
 
 void Publisher::AddToRun(const ListedMessage& message) {
   constexpr size_t kFraming = 32;
-  if (!run_.empty() &&
-      (run_.front().kind != message.kind || run_.front().channel != message.channel || run_bytes_ > kRunBytes)) {
+  if (!run_.empty() && (run_.front().kind != message.kind || run_bytes_ > kRunBytes ||
+                        (message.for_subscribers() && run_.front().channel != message.channel))) {
     FlushRun();
   }
   run_.push_back(message);
@@ -324,6 +350,10 @@ void Publisher::FlushRun() {
       for (const ListedMessage& line : run_) reply.Raw(line.text);
     };
     for (ClientSession* s : monitors_) {
+      if (const UserPtr user = RestrictedUserOf(*s)) {
+        PushVisible(*s, *user);
+        continue;
+      }
       if (encoded_[0].empty()) s->Write(&encoded_[0], join);
       connections_->Push(*s, encoded_[0].view());
     }
@@ -331,6 +361,8 @@ void Publisher::FlushRun() {
     const auto send = [&](Subscriber& subscriber, const Channel*) {
       auto& s = *static_cast<ClientSession*>(subscriber.owner);
       if (ComesAnotherWay(s, first, *home_)) return;
+      if (const UserPtr user = first.kind == Kind::kKeyspaceEvent ? RestrictedUserOf(s) : nullptr)
+        return PushVisible(s, *user);
       Buffer& text = encoded_[s.st.resp == 3 ? 1 : 0];
       if (text.empty()) {
         s.Write(&text, [this](ReplyWriter& reply) {
@@ -343,6 +375,21 @@ void Publisher::FlushRun() {
   }
   run_.clear();
   run_bytes_ = 0;
+}
+
+void Publisher::PushVisible(ClientSession& s, const User& user) {
+  const Visibility visibility(user);
+  Buffer text;
+  s.Write(&text, [&](ReplyWriter& reply) {
+    for (const ListedMessage& message : run_) {
+      if (message.kind == Kind::kMonitorLine) {
+        EncodeMonitorLine(message.text, visibility.OfCommand(CommandFootprint(message.channel)), reply);
+      } else if (visibility.ShowsKeyspaceEvent(message.channel, message.text)) {
+        EncodeMessage(message, nullptr, reply);
+      }
+    }
+  });
+  if (!text.empty()) connections_->Push(s, text.view());
 }
 
 }  // namespace skein::node

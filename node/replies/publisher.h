@@ -73,10 +73,14 @@ class Publisher {
   void CloseOverrun(Broker::Inbox* inbox);
   // Ends the subscriptions whose slot was elsewhere without this node's knowledge.
   void EndInterrupted(Broker::Inbox* inbox);
+  // The session's current user, unless that may read every key and channel.
+  UserPtr RestrictedUserOf(ClientSession& s) const;
   void DeliverOne(const ListedMessage& message);
   // Batches messages with the same receivers, so that each receiver needs one copy.
   void AddToRun(const ListedMessage& message);
   void FlushRun();
+  // Sends the messages of the run that the user may see.
+  void PushVisible(ClientSession& s, const User& user);
 
   EventLoop* const loop_;
   MessageOutbox* const outbox_;

@@ -24,8 +24,9 @@ class MessageOutbox {
   size_t Publish(ListedMessage::Kind kind, std::string_view channel, std::string_view text, bool for_peers);
   // Whether something has been published for other nodes since the last call.
   bool TakePublishedForPeers() { return std::exchange(for_peers_, false); }
-  void AddMonitorLine(std::string_view line) {
-    Add({ListedMessage::Kind::kMonitorLine, {}, line, broker_->monitors()});
+  // `footprint` is an encoded CommandFootprint.
+  void AddMonitorLine(std::string_view line, std::string_view footprint) {
+    Add({ListedMessage::Kind::kMonitorLine, footprint, line, broker_->monitors()});
   }
 
   // ---- CLIENT TRACKING, with a shard's lock

@@ -71,6 +71,7 @@ ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, const UserP
   inner_.caller.scripted = true;
   inner_.session = nullptr;
   if (!user->allows_all()) user_ = user;
+  inner_.script_user = user_.get();
 }
 
 void ScriptRun::Execute(Words command, ReplyWriter* reply) noexcept {
@@ -336,7 +337,9 @@ bool ScriptRun::DelaysFailover() const {
 }
 
 RunningScript ScriptRun::Describe() const {
-  return {.command = call_.argv,
+  return {.spec = call_.spec,
+          .command = call_.argv,
+          .caller = call_.caller,
           .is_function = CallsFunction(*call_.spec),
           .has_written = written_,
           .duration_ms = long_.duration_ms()};

@@ -25,7 +25,9 @@ struct ScriptFigures {
 };
 
 struct RunningScript {
+  const CommandSpec* spec;
   Args command;
+  Caller caller;
   bool is_function;
   bool has_written;
   int64_t duration_ms;

@@ -97,7 +97,9 @@ CommandInfo* CommandInfos::Of(const CommandSpec* spec) {
     info->field = info->single_key == 1 ? FieldOf(*spec) : 0;
     info->word = WordOf(*spec);
     info->waits = (spec->flags & kFlagBlocking) != 0 && spec->scope == Scope::kShard;
-    info->cheap = (spec->flags & kFlagFast) || SameName("set", spec->name);
+    // The slow log judges a group of cheap commands by the user and the database that the client has at its end.
+    const bool changes_context = (spec->flags & kFlagNoAuth) != 0 || SameName("select", spec->name);
+    info->cheap = ((spec->flags & kFlagFast) && !changes_context) || SameName("set", spec->name);
     info->script = RunsScript(*spec);
     info->for_scripts = ScriptsMayCall(*spec);
     info->keeps_to_keys = UsesOnlyItsKeys(*spec);

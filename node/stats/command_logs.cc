@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "node/stats/secrets.h"
 
 namespace skein::node {
 
@@ -22,6 +23,20 @@ std::vector<std::string> ShortenArguments(Args argv, const Config& config) {
     }
   }
   return out;
+}
+
+void RedactEntry(const Visibility& reader, CommandLogEntry* entry) {
+  const Disclosure shown = reader.OfCommand(CommandFootprint(entry->footprint));
+  if (shown == Disclosure::kEverything) return;
+  entry->client_addr = kUnknownAddress;
+  entry->client_name.clear();
+  if (shown == Disclosure::kArguments) return;
+  const CommandSpec& spec = *entry->spec;
+  const bool has_arguments = entry->argv.size() > (spec.parent != nullptr ? 2U : 1U);
+  entry->argv.clear();
+  if (spec.parent != nullptr) entry->argv.emplace_back(spec.parent);
+  entry->argv.emplace_back(spec.name);
+  if (has_arguments) entry->argv.emplace_back(kRedacted);
 }
 
 void CommandLogs::Configure(const Config& config, uint64_t version) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "node/acl/visibility.h"
 #include "node/api/call.h"
 #include "node/config/config.h"
 #include "storage/base/mutex.h"
@@ -23,7 +24,15 @@ struct CommandLogEntry {
   int64_t value = 0;  // microseconds in the slow log, otherwise bytes
   std::vector<std::string> argv;
   std::string client_addr, client_name;
+  const CommandSpec* spec = nullptr;
+  std::string footprint;  // an encoded CommandFootprint
 };
+
+// Stands in for the address of a client that is unknown or hidden. Client libraries can parse it.
+inline constexpr std::string_view kUnknownAddress = "?:0";
+
+// Removes what the reader may not see. The entry keeps its figures and the name of its command.
+void RedactEntry(const Visibility& reader, CommandLogEntry* entry);
 
 // Copies `argv` within slowlog-entry-max-argc and slowlog-entry-max-string-len, and marks what is omitted.
 std::vector<std::string> ShortenArguments(Args argv, const Config& config);

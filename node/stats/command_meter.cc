@@ -106,7 +106,9 @@ void CommandMeter::CountDeferredReply(ClientState& client, DeferredCall& call, s
 void CommandMeter::CountInside(const Call& call, CommandInfo& info, uint64_t cycles, std::string_view reply) {
   const uint64_t client = call.caller.client_id;
   const size_t reply_bytes = reply.size();
-  CountTime(info, call.argv, client, cycles);
+  AddTime(info, cycles);
+  if (IsSlow(cycles)) [[unlikely]]
+    LogSlow(*info.stats.spec, call.argv, client, cycles, call.caller.db);
   CountCall(&info);
   if (reply.starts_with('-')) [[unlikely]] {
     ++info.stats.failed_calls;
@@ -115,7 +117,8 @@ void CommandMeter::CountInside(const Call& call, CommandInfo& info, uint64_t cyc
     if (call.caller.scripted) script_error_ = reply.substr(0, reply.find('\r'));
   }
   loop_->stats().nested_cycles += cycles;
-  if (reply_bytes >= large_reply_) Log(CommandLogType::kLargeReply, *call.spec, call.argv, client, reply_bytes);
+  if (reply_bytes >= large_reply_)
+    Log(CommandLogType::kLargeReply, *call.spec, call.argv, client, reply_bytes, call.caller.db);
   if (call.caller.scripted) {
     // The cost of a script is attributed to its declared keys.
     script_calls_ = std::exchange(script_client_, client) == client ? script_calls_ + 1 : 1;
@@ -136,14 +139,16 @@ void CommandMeter::CountHotKeys(uint32_t db, const CommandSpec& spec, Args argv,
   hot_keys_.Count(loop_->index(), db, spec, argv, {static_cast<uint64_t>(loop_->rate().Nanos(cycles)), bytes});
 }
 
-void CommandMeter::LogSlow(const CommandSpec& spec, Args argv, uint64_t client, uint64_t cycles) {
+void CommandMeter::LogSlow(const CommandSpec& spec, Args argv, uint64_t client, uint64_t cycles,
+                           std::optional<uint32_t> db) {
   const double nanos = loop_->rate().Nanos(cycles);
   loop_->latency_monitor().Note((spec.flags & kFlagFast) != 0 ? LatencyEvent::kFastCommand : LatencyEvent::kCommand,
                                 static_cast<int64_t>(nanos / 1e6));
-  if (cycles >= logged_cycles_) Log(CommandLogType::kSlow, spec, argv, client, static_cast<uint64_t>(nanos / 1000));
+  if (cycles >= logged_cycles_) Log(CommandLogType::kSlow, spec, argv, client, static_cast<uint64_t>(nanos / 1000), db);
 }
 
-void CommandMeter::Log(CommandLogType type, const CommandSpec& spec, Args argv, uint64_t client, uint64_t value) {
+void CommandMeter::Log(CommandLogType type, const CommandSpec& spec, Args argv, uint64_t client, uint64_t value,
+                       std::optional<uint32_t> db) {
   if ((spec.flags & kFlagSkipSlowlog) != 0) return;
   CommandLogEntry entry;
   entry.unix_seconds = loop_->now_unix_ms() / 1000;
@@ -151,7 +156,12 @@ void CommandMeter::Log(CommandLogType type, const CommandSpec& spec, Args argv, 
   std::vector<std::string_view> redacted;
   entry.argv = ShortenArguments(RedactSecrets(spec, argv, &redacted), loop_->config());
   const ClientState* const state = find_client_(client);
-  entry.client_addr = state != nullptr ? state->addr : "?:0";
+  entry.spec = &spec;
+  // Without its client, a command's database is unknown, so the footprint names no keys and counts as private.
+  entry.footprint = state != nullptr ? CommandFootprint::Encode(spec, argv, db.value_or(state->db),
+                                                                state->account.get(), entry.argv.size())
+                                     : CommandFootprint::Encode(spec, argv, 0, nullptr, /*shown=*/0);
+  entry.client_addr = state != nullptr ? std::string_view(state->addr) : kUnknownAddress;
   if (state != nullptr) entry.client_name = state->name;
   if (state != nullptr && state->blocked) {
     held_entries_[client].emplace_back(type, std::move(entry));
@@ -162,11 +172,14 @@ void CommandMeter::Log(CommandLogType type, const CommandSpec& spec, Args argv, 
 
 void CommandMeter::AddMonitorLine(const CommandSpec& spec, const Caller& caller, Args argv) {
   const ClientState* const client = find_client_(caller.client_id);
-  const std::string_view source = caller.scripted ? "lua" : client != nullptr ? std::string_view(client->addr) : "?:0";
-  AddMonitorLine(spec, caller.db, source, argv);
+  const std::string_view source = caller.scripted     ? "lua"
+                                  : client != nullptr ? std::string_view(client->addr)
+                                                      : kUnknownAddress;
+  AddMonitorLine(spec, caller.db, source, argv, client != nullptr ? client->account.get() : nullptr);
 }
 
-void CommandMeter::AddMonitorLine(const CommandSpec& spec, uint32_t db, std::string_view source, Args argv) {
+void CommandMeter::AddMonitorLine(const CommandSpec& spec, uint32_t db, std::string_view source, Args argv,
+                                  const User* user) {
   if ((spec.flags & kFlagAdmin) != 0) return;
   const int64_t micros = ReadClockNanos(CLOCK_REALTIME) / 1000;
   std::string line =
@@ -177,7 +190,7 @@ void CommandMeter::AddMonitorLine(const CommandSpec& spec, uint32_t db, std::str
     line.push_back(' ');
     AppendQuoted(word.substr(0, Broker::kMaxInboxBytes), &line);
   }
-  outbox_->AddMonitorLine(line.append("\r\n"));
+  outbox_->AddMonitorLine(line.append("\r\n"), CommandFootprint::Encode(spec, argv, db, user));
 }
 
 }  // namespace skein::node

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -69,7 +70,8 @@ class CommandMeter {
   }
   // Whether the duration reaches the threshold of the slow log or of the latency monitor.
   bool IsSlow(uint64_t cycles) const { return cycles >= slow_cycles_; }
-  void LogSlow(const CommandSpec& spec, Args argv, uint64_t client, uint64_t cycles);
+  // Without `db`, the command has run in the database that the client has selected.
+  void LogSlow(const CommandSpec& spec, Args argv, uint64_t client, uint64_t cycles, std::optional<uint32_t> db = {});
 
   // ---- A command that a client has sent: Begin, NoteReply or NoteDeferred, then End
   // Returns the value to pass to End as `began`.
@@ -101,8 +103,9 @@ class CommandMeter {
       AddMonitorLine(spec, caller, argv);
   }
   bool has_monitors() const { return broker_.monitors() != 0; }
-  // `source` is shown in place of a client's address.
-  void AddMonitorLine(const CommandSpec& spec, uint32_t db, std::string_view source, Args argv);
+  // `source` is shown in place of a client's address. `user` is null if no user of this node has sent the command.
+  void AddMonitorLine(const CommandSpec& spec, uint32_t db, std::string_view source, Args argv,
+                      const User* user = nullptr);
 
  private:
   // Values of reply_bytes_ that are not sizes.
@@ -111,7 +114,8 @@ class CommandMeter {
   bool EndUnusual(ClientState& client, const CommandInfo& info, Args argv, size_t request_bytes, uint64_t began);
   // Returns how many commands the client's script has called.
   uint64_t EndScript(uint64_t client);
-  void Log(CommandLogType type, const CommandSpec& spec, Args argv, uint64_t client, uint64_t value);
+  void Log(CommandLogType type, const CommandSpec& spec, Args argv, uint64_t client, uint64_t value,
+           std::optional<uint32_t> db = {});
   void CountHotKeys(uint32_t db, const CommandSpec& spec, Args argv, uint64_t cycles, size_t bytes);
   void AddMonitorLine(const CommandSpec& spec, const Caller& caller, Args argv);
 

@@ -6,14 +6,16 @@
 
 namespace skein::node {
 
-void HeavyHitters::Add(std::string_view key, uint64_t weight) {
-  const uint64_t hash = std::hash<std::string_view>()(key);
+void HeavyHitters::Add(uint32_t db, std::string_view key, uint64_t weight) {
+  const uint64_t hash = std::hash<std::string_view>()(key) + db;
   if (const auto found = counters_.find(hash); found != counters_.end()) {
     found->second.item.weight += weight;
     return;
   }
   if (counters_.size() >= kCapacity) DropLighterHalf();
-  counters_.emplace(hash, Counter{{std::string(key.substr(0, kMaxNameBytes)), weight}, dropped_priority_});
+  counters_.emplace(
+      hash,
+      Counter{{std::string(key.substr(0, kMaxNameBytes)), weight}, dropped_priority_, db, key.size() > kMaxNameBytes});
 }
 
 void HeavyHitters::DropLighterHalf() {
@@ -26,9 +28,10 @@ void HeavyHitters::DropLighterHalf() {
   std::erase_if(counters_, [this](const auto& pair) { return pair.second.priority() <= dropped_priority_; });
 }
 
-void HeavyHitters::Merge(const HeavyHitters& other) {
+void HeavyHitters::Merge(const HeavyHitters& other, const Visibility& reader) {
   for (const auto& [hash, counter] : other.counters_) {
-    const auto [at, added] = counters_.try_emplace(hash, counter);
+    if (counter.shortened ? !reader.all_keys() : !reader.ShowsKey(counter.db, counter.item.name)) continue;
+    const auto [at, added] = counters_.try_emplace(hash - counter.db, counter);
     if (!added) at->second.item.weight += counter.item.weight;
   }
 }

@@ -14,6 +14,8 @@
 #include <unordered_map>
 #include <vector>
 
+#include "node/acl/visibility.h"
+
 namespace skein::node {
 
 class HeavyHitters {
@@ -27,9 +29,10 @@ class HeavyHitters {
     uint64_t weight = 0;
   };
 
-  void Add(std::string_view key, uint64_t weight);
-  // Sums the tables of several streams, for Top. The result can exceed kCapacity.
-  void Merge(const HeavyHitters& other);
+  void Add(uint32_t db, std::string_view key, uint64_t weight);
+  // Sums the tables of several streams, and the keys of one name in several databases, for Top. It leaves out the keys
+  // that the reader may not see. The result can exceed kCapacity.
+  void Merge(const HeavyHitters& other, const Visibility& reader);
   // Heaviest first.
   std::vector<Item> Top(size_t count) const;
 
@@ -38,11 +41,13 @@ class HeavyHitters {
     uint64_t priority() const { return inherited + item.weight; }
     Item item;
     uint64_t inherited = 0;
+    uint32_t db = 0;
+    bool shortened = false;
   };
 
   void DropLighterHalf();
 
-  std::unordered_map<uint64_t, Counter> counters_;  // by the hash of the key
+  std::unordered_map<uint64_t, Counter> counters_;  // by the hash of the key plus the database
   uint64_t dropped_priority_ = 0;
 };
 

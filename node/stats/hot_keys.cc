@@ -34,8 +34,8 @@ void HotKeys::Count(uint32_t loop, uint32_t db, const CommandSpec& spec, Args ar
   tally.sampled += cost;
   const size_t keys = tally.positions.size();
   for (const uint32_t i : tally.positions) {
-    if (options.cpu) tally.by_nanos.Add(argv[i], cost.nanos / keys);
-    if (options.net) tally.by_bytes.Add(argv[i], cost.bytes / keys);
+    if (options.cpu) tally.by_nanos.Add(db, argv[i], cost.nanos / keys);
+    if (options.net) tally.by_bytes.Add(db, argv[i], cost.bytes / keys);
   }
 }
 
@@ -83,7 +83,7 @@ bool HotKeys::Reset() {
   return true;
 }
 
-std::optional<HotKeys::Report> HotKeys::Get() {
+std::optional<HotKeys::Report> HotKeys::Get(const Visibility& reader) {
   const storage::MutexLock lock(&mutex_);
   if (!options_.has_value()) return std::nullopt;
   Report report;
@@ -100,8 +100,8 @@ std::optional<HotKeys::Report> HotKeys::Get() {
     report.all += part.tally->all;
     report.selected += part.tally->selected;
     report.sampled += part.tally->sampled;
-    by_nanos.Merge(part.tally->by_nanos);
-    by_bytes.Merge(part.tally->by_bytes);
+    by_nanos.Merge(part.tally->by_nanos, reader);
+    by_bytes.Merge(part.tally->by_bytes, reader);
   }
   report.by_nanos = by_nanos.Top(static_cast<size_t>(report.options.count));
   report.by_bytes = by_bytes.Top(static_cast<size_t>(report.options.count));

@@ -56,8 +56,8 @@ class HotKeys {
   bool Stop();
   // Frees the results. Returns false if a session is active.
   bool Reset();
-  // Nothing if there has been no session since the last reset.
-  std::optional<Report> Get();
+  // Nothing if there has been no session since the last reset. The rankings have only keys that the reader may see.
+  std::optional<Report> Get(const Visibility& reader);
 
  private:
   struct Tally {

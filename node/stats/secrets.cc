@@ -42,7 +42,7 @@ Args RedactSecrets(const CommandSpec& spec, Args argv, std::vector<std::string_v
   size_t secrets_end = 0;
   for (size_t i = spec.parent != nullptr ? 1 : 0; i < argv.size(); ++i) {
     if (i < secrets_end) {
-      (*copy)[i] = "(redacted)";
+      (*copy)[i] = kRedacted;
     } else if (spec.secrets == Secrets::kMigrateAuth && i >= MigrateWords::kOptions && IsWord(argv[i], "keys")) {
       break;
     }

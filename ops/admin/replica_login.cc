@@ -53,6 +53,7 @@ absl::StatusOr<std::string> FindReplicaLockout(Connection& connection, const Set
   if (!nopass && password.empty()) return subject + " needs a password, but masterauth is not set";
   if (!nopass && !accepted) return subject + " does not accept masterauth";
   ASSIGN_OR_RETURN(const Reply verdict, connection.Call({"ACL", "DRYRUN", name, "PSYNC", "?", "-1"}));
+  if (verdict.text.find("all keys") != std::string::npos) return subject + " may read only some keys";
   return verdict.text == "OK" ? std::string() : subject + " lacks the permission +psync";
 }
 

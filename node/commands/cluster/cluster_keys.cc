@@ -5,11 +5,14 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/acl/visibility.h"
 #include "node/api/command.h"
+#include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/cluster/cluster_change.h"
 #include "node/commands/parse.h"
+#include "node/shards/routing.h"
 #include "storage/keyspace/entry.h"
 #include "storage/shard/slot_export.h"
 
@@ -28,6 +31,26 @@ bool InAtomicMigration(const Call& call, uint16_t slot) {
   });
 }
 
+// Whether the slot's keys are where they belong. Otherwise, a tool may be listing them in order to move them.
+bool IsSettled(const Call& call, uint16_t slot) {
+  const SlotState state = call.loop->routing().state(slot);
+  return state == SlotState::kOwned || state == SlotState::kReplica;
+}
+
+std::vector<std::string> VisibleKeysInSlot(const Call& call, const Visibility& visibility, uint16_t slot,
+                                           size_t limit) {
+  constexpr size_t kBatch = 256;
+  std::vector<std::string> keys;
+  if (call.shard->KeyCountInSlot(call.caller.db, slot) == 0) return keys;
+  uint64_t cursor = 0;
+  do {
+    cursor = call.shard->Scan(call.caller.db, cursor, kBatch, slot, [&](const storage::Entry& entry) {
+      if (keys.size() < limit && visibility.ShowsKey(call.caller.db, entry.key())) keys.emplace_back(entry.key());
+    });
+  } while (cursor != 0 && keys.size() < limit);
+  return keys;
+}
+
 }  // namespace
 
 void ClusterCountKeysInSlot(Call& call) {
@@ -44,6 +67,15 @@ void ClusterGetKeysInSlot(Call& call) {
   std::vector<std::string> keys;
   call.shard->KeysInSlot(call.caller.db, static_cast<uint16_t>(slot), static_cast<size_t>(limit),
                          [&keys](std::string_view key) { keys.emplace_back(key); });
+  const Visibility visibility = Visibility::Of(call);
+  if (!std::ranges::all_of(keys, [&](const std::string& key) { return visibility.ShowsKey(call.caller.db, key); })) {
+    // A tool that sees no more keys hands the slot over, and the hidden ones would be lost.
+    if (!IsSettled(call, static_cast<uint16_t>(slot))) {
+      return call.reply->Error(
+          fmt::format("NOPERM Slot {} has keys that this user may not read: move it as a user with all keys", slot));
+    }
+    keys = VisibleKeysInSlot(call, visibility, static_cast<uint16_t>(slot), static_cast<size_t>(limit));
+  }
   call.reply->Array(keys.size());
   for (const std::string& key : keys) call.reply->Bulk(key);
 }

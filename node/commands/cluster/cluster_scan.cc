@@ -91,6 +91,7 @@ const char* ParseClusterScan(const Call& call, ClusterScanQuery* query) {
       return "ERR Invalid or out of range slot";
     }
   }
+  if (const char* const error = query->filter.SetCaller(call)) return error;
   if (numeric) return nullptr;
   if (!ParseClusterCursor(call.argv[1], ScanFingerprint(call), query)) return "ERR Invalid cursor";
   const bool mismatch = !query->initial && query->only_slot.value_or(query->slot) != query->slot;

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "node/acl/visibility.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/peer_answers.h"
@@ -85,7 +86,9 @@ void Channels(Call& call) {
     return call.reply->Error(text);
   }
   if (RefuseIncomplete(PeerAnswersOf(call).get(), call.reply)) return;
-  const std::set<std::string> names = NamesOf(call, kKind, call.argv.size() == 3 ? call.argv[2] : std::string_view());
+  std::set<std::string> names = NamesOf(call, kKind, call.argv.size() == 3 ? call.argv[2] : std::string_view());
+  const Visibility visibility = Visibility::Of(call);
+  std::erase_if(names, [&](const std::string& name) { return !visibility.ShowsChannel(name); });
   call.reply->Array(names.size());
   for (const std::string& name : names) call.reply->Bulk(name);
 }

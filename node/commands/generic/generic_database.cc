@@ -7,6 +7,7 @@
 #include <random>
 #include <string>
 
+#include "node/acl/visibility.h"
 #include "node/api/command.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/lookup.h"
@@ -14,6 +15,7 @@
 #include "node/commands/search/index_flush.h"
 #include "node/config/config.h"
 #include "node/util/buffer.h"
+#include "node/util/random.h"
 #include "storage/shard/key_effects.h"
 
 namespace skein::node {
@@ -45,11 +47,45 @@ bool ParseIndex(Call& call, std::string_view text, const char* error, int64_t* i
   return false;
 }
 
+// Returns a key of the slot that is visible and has not expired, chosen evenly.
+std::optional<std::string> RandomVisibleKeyInSlot(const Call& call, const Visibility& visibility, uint16_t slot) {
+  constexpr size_t kBatch = 4096;
+  const storage::Shard& shard = *call.shard;
+  const uint32_t db = call.caller.db;
+  if (shard.KeyCountInSlot(db, slot) == 0 || call.shard->migration().pinned_slots().IsHidden(slot)) return std::nullopt;
+  std::optional<std::string> key;
+  uint64_t cursor = 0, candidates = 0;
+  do {
+    cursor = shard.Scan(db, cursor, kBatch, slot, [&](const storage::Entry& entry) {
+      if (visibility.ShowsKey(db, entry.key()) && !call.shard->context().clock().IsExpired(entry) &&
+          RandomBelow(++candidates) == 0)
+        key = entry.key();
+    });
+  } while (cursor != 0);
+  return key;
+}
+
+std::optional<std::string> RandomVisibleKey(const Call& call) {
+  constexpr int kSamples = 64;
+  const Visibility visibility = Visibility::Of(call);
+  for (int i = 0; i < kSamples; ++i) {
+    std::optional<std::string> key = call.shard->RandomKey(call.caller.db);
+    if (!key || visibility.ShowsKey(call.caller.db, *key)) return key;
+  }
+  // Visible keys are rare, so the slots are searched in a random order. An odd step reaches each of them once.
+  const uint64_t first = RandomBelow(storage::kSlots), step = RandomBelow(storage::kSlots) | 1;
+  for (uint64_t i = 0; i < storage::kSlots; ++i) {
+    const auto slot = static_cast<uint16_t>((first + i * step) % storage::kSlots);
+    if (std::optional<std::string> key = RandomVisibleKeyInSlot(call, visibility, slot)) return key;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 // A partial is the number of keys in the shard and one of them, chosen about evenly; no key if none was found alive.
 void RunRandomkey(Call& call) {
-  const std::optional<std::string> key = call.shard->RandomKey(call.caller.db);
+  const std::optional<std::string> key = RandomVisibleKey(call);
   PutCount(call, key ? call.shard->migration().VisibleKeyCount(call.caller.db) : 0);
   if (key) call.reply->Raw(*key);
 }

@@ -49,13 +49,14 @@ struct ScanPage {
 };
 
 // Returns the error, or null.
-const char* ParseScan(Args argv, ScanQuery* query) {
+const char* ParseScan(const Call& call, ScanQuery* query) {
+  const Args argv = call.argv;
   if (!ParseUint64(argv[1], &query->cursor)) return "ERR invalid cursor";
   for (size_t i = 2; i < argv.size(); i += 2) {
     if (i + 1 == argv.size()) return "ERR syntax error";
     if (const char* const error = query->filter.Set(argv[i], argv[i + 1])) return error;
   }
-  return nullptr;
+  return query->filter.SetCaller(call);
 }
 
 // The storage shard that has the database writes the entire reply.
@@ -86,6 +87,7 @@ void RunKeys(Call& call) {
   uint64_t count = 0;
   out->Append({reinterpret_cast<const char*>(&count), sizeof(count)});
   const bool all = pattern == "*";
+  const Visibility visibility = Visibility::Of(call);
   const uint16_t slot = storage::SlotIn(call.caller.db, SlotOfPattern(pattern));
   if (slot == kNoSlot || slot % call.node->shard_count() == call.shard->index()) {
     constexpr size_t kAtOnce = 4096;
@@ -95,6 +97,7 @@ void RunKeys(Call& call) {
         if (call.shard->migration().pinned_slots().IsHidden(call.caller.db, entry.key()) ||
             (!all && !GlobMatch(pattern, entry.key())) || call.shard->expiration().OmitIfExpired(call.caller.db, entry))
           return;
+        if (!visibility.ShowsKey(call.caller.db, entry.key())) return;
         call.reply->Bulk(entry.key());
         ++count;
       });
@@ -122,7 +125,7 @@ std::optional<uint16_t> RouteKeys(Args argv) {
 // Writes nothing for a shard that the call cannot reach.
 void RunScan(Call& call) {
   ScanQuery query;
-  if (ParseScan(call.argv, &query) != nullptr) return;
+  if (ParseScan(call, &query) != nullptr) return;
   if (storage::IsWhole(call.caller.db)) return ScanWholeDatabase(call, query);
   storage::Shard& shard = *call.shard;
   const uint64_t first = query.cursor & kShardMask;
@@ -150,7 +153,7 @@ void RunScan(Call& call) {
 
 void MergeScan(Call& call, Partials partials) {
   ScanQuery query;
-  if (const char* const error = ParseScan(call.argv, &query)) return call.reply->Error(error);
+  if (const char* const error = ParseScan(call, &query)) return call.reply->Error(error);
   if (storage::IsWhole(call.caller.db)) {
     for (const std::string_view partial : partials) call.reply->Raw(partial);
     return;

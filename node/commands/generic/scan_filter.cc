@@ -18,14 +18,24 @@ const char* ScanFilter::Set(std::string_view option, std::string_view value) {
     pattern = value;
   } else if (IsWord(option, "type")) {
     type = value;
+  } else if (IsWord(option, "require") && IsWord(value, "all")) {
+    requires_all_ = true;
   } else {
     return kSyntax;
   }
   return nullptr;
 }
 
+const char* ScanFilter::SetCaller(const Call& call) {
+  db_ = call.caller.db;
+  visibility_ = Visibility::Of(call);
+  // This depends on the rules alone. If it depended on the data, patterns could be used to find out hidden names.
+  const bool refused = requires_all_ && !visibility_.ShowsMatches(db_, pattern);
+  return refused ? "NOPERM This user may read only some of the keys that the scan could return" : nullptr;
+}
+
 bool ScanFilter::Matches(const storage::Entry& entry) const {
-  return (pattern == "*" || GlobMatch(pattern, entry.key())) &&
+  return visibility_.ShowsKey(db_, entry.key()) && (pattern == "*" || GlobMatch(pattern, entry.key())) &&
          (type.data() == nullptr ||
           std::ranges::equal(type, storage::TypeName(entry), {}, absl::ascii_tolower, absl::ascii_tolower));
 }

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "node/acl/visibility.h"
+#include "node/api/session.h"
 #include "node/catalog/catalog_service.h"
 #include "node/commands/help.h"
 #include "node/commands/lookup.h"
@@ -16,6 +18,7 @@
 #include "node/scripting/function_cache.h"
 #include "node/scripting/scripts.h"
 #include "node/scripting/source.h"
+#include "node/stats/secrets.h"
 #include "node/util/glob.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
@@ -150,7 +153,14 @@ void List(Call& call) {
 }
 
 // As a part of the reply of STATS; empty: none runs.
-std::string RunningFunction(Loop& loop, int resp) {
+bool ShowsArguments(const User& reader, Loop& loop, const RunningScript& running) {
+  Session* const session = loop.FindSession(running.caller.client_id);
+  const std::string footprint = CommandFootprint::Encode(*running.spec, running.command, running.caller.db,
+                                                         session != nullptr ? session->state().account.get() : nullptr);
+  return Visibility(reader).OfCommand(CommandFootprint(footprint)) != Disclosure::kNothing;
+}
+
+std::string RunningFunction(Loop& loop, int resp, const User& reader) {
   const std::optional<RunningScript> running = loop.scripts().running();
   if (!running.has_value() || !running->is_function) return {};
   Buffer out;
@@ -159,8 +169,10 @@ std::string RunningFunction(Loop& loop, int resp) {
   reply.Bulk("name");
   reply.Bulk(running->command[1]);
   reply.Bulk("command");
-  reply.Array(running->command.size());
-  for (const std::string_view word : running->command) reply.Bulk(word);
+  const std::string_view redacted[] = {running->spec->name, running->command[1], kRedacted};
+  const Args words = ShowsArguments(reader, loop, *running) ? running->command : Args(redacted);
+  reply.Array(words.size());
+  for (const std::string_view word : words) reply.Bulk(word);
   reply.Bulk("duration_ms");
   reply.Integer(running->duration_ms);
   return std::string(out.view());
@@ -168,7 +180,10 @@ std::string RunningFunction(Loop& loop, int resp) {
 
 void Stats(Call& call) {
   call.loop->GatherLoops(
-      call, [resp = call.caller.resp](Loop& loop) { return RunningFunction(loop, resp); },
+      call,
+      [resp = call.caller.resp, user = call.session->state().account](Loop& loop) {
+        return RunningFunction(loop, resp, *user);
+      },
       [figures = call.loop->scripts().Figures()](ReplyWriter& reply, const std::vector<std::string>& parts) {
         reply.Map(2);
         reply.Bulk("running_script");

@@ -10,6 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "glog/logging.h"
 #include "node/acl/access_control.h"
+#include "node/acl/visibility.h"
 #include "node/api/command_words.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
@@ -26,6 +27,7 @@
 #include "node/config/text.h"
 #include "node/migration/slot_migrations.h"
 #include "node/replication/replication.h"
+#include "node/stats/secrets.h"
 
 namespace skein::node {
 namespace {
@@ -233,6 +235,18 @@ void WriteLogEntry(const AclLog::Entry& entry, int64_t now_ms, ReplyWriter& repl
   number("timestamp-last-updated", entry.updated_ms);
 }
 
+void HideOtherUsersData(const User& reader, AclLog::Entry* entry) {
+  using Reason = Denial::Reason;
+  // A failed login may come from anybody.
+  if (entry->user == reader.name() && entry->reason < Reason::kPassword) return;
+  const Visibility visibility(reader);
+  if (!visibility.all_keys()) entry->client.clear();
+  // An entry does not say in which database its key is.
+  if ((entry->reason == Reason::kKey && !visibility.all_keys()) ||
+      (entry->reason == Reason::kChannel && !visibility.ShowsChannel(entry->object)))
+    entry->object = kRedacted;
+}
+
 void AclLogCommand(Call& call) {
   if (call.argv.size() > 3) return WrongAclArguments(call);
   AclLog& log = call.node->acl()->log();
@@ -242,9 +256,12 @@ void AclLogCommand(Call& call) {
   }
   int64_t count = 10;
   if (call.argv.size() == 3 && !ParseInt64(call.argv[2], &count)) return call.reply->NotAnInteger();
-  const std::vector<AclLog::Entry> entries = log.Latest(std::max<int64_t>(0, count));
+  std::vector<AclLog::Entry> entries = log.Latest(std::max<int64_t>(0, count));
   call.reply->Array(entries.size());
-  for (const AclLog::Entry& entry : entries) WriteLogEntry(entry, call.loop->now_unix_ms(), *call.reply);
+  for (AclLog::Entry& entry : entries) {
+    HideOtherUsersData(*call.session->state().account, &entry);
+    WriteLogEntry(entry, call.loop->now_unix_ms(), *call.reply);
+  }
 }
 
 void AclHelp(Call& call) {
@@ -302,10 +319,11 @@ void ReviewClients(Node& node, Loop& loop, std::span<const uint64_t> waiting) {
   const CommandSpec* const monitor = FindCommand(kMonitor);
   loop.ForEachSession([&](Session& session) {
     ClientState& client = session.state();
-    if (!client.account->outdated() && !client.listens()) return;
+    if (!client.account->outdated() && client.account->rules().enabled && !client.listens()) return;
     // The session keeps its outdated user, which a running transaction or script may be using.
     UserPtr user = client.account;
-    if (!node.acl()->Refresh(&user) || node.acl()->Revokes(user, client.login, client.monitor ? monitor : nullptr) ||
+    node.acl()->Refresh(&user);
+    if (node.acl()->Revokes(client.account, client.login, client.monitor ? monitor : nullptr) ||
         (!client.sentinel && !MayKeepSubscriptions(*user, session.subscriptions())))
       session.Close(/*after_replies=*/std::ranges::count(waiting, client.id) != 0);
   });

@@ -22,7 +22,10 @@ std::string_view WhyUserCannotReplicate(const UserPtr& user) {
   if (user == nullptr) return "does not exist";
   if (!user->rules().enabled) return "is disabled";
   constexpr std::string_view kCommand[] = {"logsync"};
-  return user->Check(*FindCommand(kCommand), kCommand, 0) ? "lacks the permission +psync" : "";
+  const Denial denial = user->Check(*FindCommand(kCommand), kCommand, 0);
+  return !denial                                 ? ""
+         : denial.reason == Denial::Reason::kKey ? "may read only some keys"
+                                                 : "lacks the permission +psync";
 }
 
 }  // namespace

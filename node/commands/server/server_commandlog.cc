@@ -30,10 +30,12 @@ std::optional<CommandLogType> ParseLogType(Call& call, std::string_view word) {
 }
 
 void ReplyLogEntries(Call& call, CommandLogType type, size_t count) {
-  const std::vector<CommandLogEntry> entries = call.loop->command_logs().Newest(type, count);
+  std::vector<CommandLogEntry> entries = call.loop->command_logs().Newest(type, count);
+  const Visibility reader = Visibility::Of(call);
   ReplyWriter& reply = *call.reply;
   reply.Array(entries.size());
-  for (const CommandLogEntry& e : entries) {
+  for (CommandLogEntry& e : entries) {
+    RedactEntry(reader, &e);
     reply.Array(6);
     reply.Integer(static_cast<int64_t>(e.id));
     reply.Integer(e.unix_seconds);

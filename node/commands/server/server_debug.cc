@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/acl/visibility.h"
 #include "node/api/allocation_check.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
@@ -120,9 +121,19 @@ storage::Digest DigestOfValue(storage::Shard& shard, uint32_t db, const storage:
   return storage::DigestOf(0, *nameless);
 }
 
+// These subcommands have no key specifications. Returns whether it has written the error.
+bool RefuseHiddenKeys(Call& call, Args keys) {
+  const Visibility visibility = Visibility::Of(call);
+  if (std::ranges::all_of(keys, [&](std::string_view key) { return visibility.ShowsKey(call.caller.db, key); }))
+    return false;
+  call.reply->Error("NOPERM No permissions to access a key");
+  return true;
+}
+
 // redis-cli asks this when a key that it moves is at the target already.
 void DebugDigestValue(Call& call) {
   const Args names = call.argv.subspan(2);
+  if (RefuseHiddenKeys(call, names)) return;
   std::vector<storage::Digest> digests(names.size());
   call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
     for (size_t i = 0; i < names.size(); ++i) {
@@ -168,6 +179,7 @@ void Describe(Call& call, storage::Shard& shard, const storage::Key& key) {
 }
 
 void DebugObject(Call& call) {
+  if (RefuseHiddenKeys(call, call.argv.subspan(2))) return;
   const storage::Key key(call.argv[2]);
   call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
     if (shard.index() == storage::SlotIn(call.caller.db, key.slot) % call.node->shard_count())

@@ -146,7 +146,7 @@ std::vector<std::pair<std::string_view, int64_t>> TotalsOf(const HotKeys::Report
 
 void HotkeysGet(Call& call) {
   ReplyWriter& reply = *call.reply;
-  const std::optional<HotKeys::Report> report = call.loop->hot_keys().Get();
+  const std::optional<HotKeys::Report> report = call.loop->hot_keys().Get(Visibility::Of(call));
   if (!report.has_value()) return reply.Null();
   const HotKeys::Options& options = report->options;
   const auto totals = TotalsOf(*report);

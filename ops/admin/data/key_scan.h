@@ -11,7 +11,8 @@
 
 namespace skein::admin {
 
-// As with SCAN, every key that exists throughout is listed, provided that its slot stays on its node.
+// As with SCAN, every key that exists throughout is listed, provided that its slot stays on its node. The scan fails
+// if the user's key rules could hide a selected key.
 class KeyScan {
  public:
   // `servers` outlives the scan.
@@ -36,6 +37,8 @@ class KeyScan {
   };
 
   explicit KeyScan(Primaries* servers) : servers_(servers) {}
+
+  absl::Status CheckKeyRules(const Cursor& cursor);
 
   Primaries* servers_;
   std::deque<Cursor> cursors_;  // advanced in turn, to spread the load

@@ -22,6 +22,8 @@ class KeySelection {
 
   bool everything() const { return targets_.empty() && all_names(); }
   bool all_names() const { return matched_.empty() && excluded_.empty(); }
+  // Every selected name matches one of these glob patterns.
+  std::vector<std::string> patterns() const { return matched_.empty() ? std::vector<std::string>{"*"} : matched_; }
   bool Matches(std::string_view name) const;
   // Nothing if the database is not selected.
   std::optional<uint32_t> TargetDb(uint32_t source_db) const;

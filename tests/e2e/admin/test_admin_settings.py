@@ -184,7 +184,7 @@ def test_a_password_that_locks_replicas_out_is_reported(make_node: Factory) -> N
 
 @pytest.mark.parametrize("change, says", [
     ("setuser copier off", "is disabled"), ("setuser copier -psync", "+psync"), ("deluser copier", "does not exist"),
-    ("setuser copier resetpass >other", "masterauth")])
+    ("setuser copier resetpass >other", "masterauth"), ("setuser copier ~app:*", "may read only some keys")])
 @pytest.mark.parametrize("alike", [True, False], ids=["same-credentials", "only-on-the-replica"])
 def test_a_user_that_locks_replicas_out_is_reported(make_node: Factory, change: str, says: str, alike: bool) -> None:
     login = {"masteruser": "copier", "masterauth": "pw"}
