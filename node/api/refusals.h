@@ -22,7 +22,7 @@ inline std::string_view TextOf(const absl::Status& status) {
   return {status.message().data(), status.message().size()};
 }
 
-// For writes that have been executed, under write-commit replica.
+// For commands that have been executed, but cannot be committed. A write gets kInDoubt in place of the first word.
 inline constexpr std::string_view kReplacedUnconfirmed =
     "UNBLOCKED this node serves no slots any more, and no replica had confirmed the write: it may be lost";
 inline constexpr std::string_view kCutOffUnconfirmed =
@@ -31,7 +31,6 @@ inline constexpr std::string_view kCutOffUnconfirmed =
 inline constexpr std::string_view kTooFewConfirmed =
     "UNBLOCKED the write was executed, but fewer than min-replicas-to-write replicas confirmed it: it may be lost";
 
-// For commands that have been executed, under write-commit quorum. A write gets kInDoubt in place of the first word.
 inline constexpr std::string_view kInDoubt = "INDOUBT The write may or may not have taken effect:";
 inline std::string InDoubt(std::string_view error, std::string_view prefix = kInDoubt) {
   return std::string(prefix).append(error.substr(std::min(error.find(' '), error.size())));

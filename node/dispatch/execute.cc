@@ -283,6 +283,16 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
   Responder::Reply reply(&responder_, s, work.caller);
   const ShardDone admitted = executor.BeginUnit(work, hosts, reply.writer());
   if (admitted.how == WorkResult::kNoRoom) return responder_.Park(s, Park::kProgress);
+  if (admitted.how == WorkResult::kRefused && s.continued != nullptr && (work.spec->flags & kFlagWrite) != 0) {
+    // A flush has deleted the keys in its first run.
+    Buffer& out = *reply.writer()->buffer();
+    const std::string_view refusal = out.view().substr(reply.start());
+    const std::string error = InDoubt(refusal.substr(0, refusal.find('\r')));
+    out.Truncate(reply.start());
+    reply.writer()->Error(error);
+    reply.End(p.info);
+    return Outcome::kDone;
+  }
   LogPoints points{admitted.point};
   s.script_retry = ScriptRetry::kNo;
   if (admitted.how == WorkResult::kRan) {

@@ -251,7 +251,7 @@ bool Migrator::Land(Job& job, ShardHost& host) {
   // A failover has frozen the logs. Its outcome decides whether this node may still delete.
   const bool frozen = parts_.home->frozen();
   if (job.abandoned || (frozen && loop_->draining())) {
-    Refuse(job, "UNBLOCKED this node no longer accepts writes: it has deleted no key, and the target may have copies");
+    Refuse(job, "INDOUBT this node no longer accepts writes: it has deleted no key, and the target may have copies");
     return true;
   }
   if (frozen) return false;
@@ -259,8 +259,8 @@ bool Migrator::Land(Job& job, ShardHost& host) {
   const bool rerouted = job.destination != DestinationOf(parts_.home->topology(), job.slot);
   if (!job.copy && (rerouted || host.shard()->migration().pinned_slots().Contains(job.slot))) {
     Refuse(job,
-           "ERR the slot's owner or migration target changed during MIGRATE: no key was deleted, and the target may "
-           "have copies");
+           "INDOUBT the slot's owner or migration target changed during MIGRATE: no key was deleted, and the target "
+           "may have copies");
     return true;
   }
   const ShardDone done = DeleteTaken(job, host);

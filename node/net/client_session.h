@@ -43,9 +43,9 @@ struct Barrier {
   storage::Lsn lsn;
   uint32_t shard;
   uint32_t replies;
-  uint64_t since;       // roughly when the first of the replies was produced (ReadCycles)
-  bool write;           // The replies are for writes. Set only with min-replicas-to-write or write-commit quorum.
-  bool fenced = false;  // see LogPoint
+  uint64_t since;              // roughly when the first of the replies was produced (ReadCycles)
+  bool write;                  // The replies are for writes, and become INDOUBT if they fail.
+  bool fenced = false;         // see LogPoint
   bool follows_write = false;  // The reply to a write was still held back when these replies were produced.
   bool refusal = false;        // see CommitQueue::HoldRefusal
   uint64_t probe = 0;          // the probe that the in-sync copies must also have answered; 0: none

@@ -5,6 +5,7 @@
 
 #include "node/api/refusals.h"
 #include "storage/base/runbook.h"
+#include "storage/log/spare_space.h"
 
 namespace skein::node {
 namespace {
@@ -100,7 +101,7 @@ void CommitQueue::HoldSeveral(ClientSession& s, size_t begin, std::span<const Lo
   // The reply is that of a write even if the storage shard that fails it was only read.
   const bool write = std::ranges::any_of(points, &LogPoint::write);
   for (LogPoint point : points) {
-    if (point.fenced || points_.reports_doubt()) point.write = write;
+    point.write = write;
     if (point.wrote != 0) NoteWrite(s, point);
     if (point.need != 0) AddBarrier(s, begin, s.out.size(), point, /*may_merge=*/false);
   }
@@ -119,14 +120,15 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
                                      .write = point.write,
                                      .fenced = point.fenced,
                                      .need = point.need,
+                                     .wrote = point.wrote,
                                      .read_only = point.read_only});
   if (begin >= end) return;
   const uint32_t shard = point.shard;
-  // The writes that a failed log holds have been answered with its error. Only write-commit memory lets reads see them.
+  // The writes that a failed log holds have been answered with INDOUBT. Only write-commit memory lets reads see them.
   if (!failures_[shard].empty() && !(point.write && point.wrote != 0) && !points_.on_disk() && !awaits_replicas())
       [[unlikely]]
     return;
-  const bool write = point.write && (point.fenced || points_.separates_writes());
+  const bool write = point.write;
   const uint64_t probe = NeedsProbe(s, point) ? fence_.RequestProbe() : 0;
   const uint64_t from = s.out_base + begin, to = s.out_base + end;
   if (may_merge && !s.barriers.empty()) {
@@ -344,7 +346,7 @@ void CommitQueue::CheckLogs() {
     const storage::Log* const log = host->current_log();
     if (log == nullptr) continue;
     const absl::Status status = log->MayWrite();
-    const bool failed = absl::IsFailedPrecondition(status);
+    const bool failed = absl::IsFailedPrecondition(status) && !storage::StillStores(status);
     // Nobody waits for what may never come.
     if (failed == failures_[host->index].empty()) FailShard(host->index, failed ? std::string(status.message()) : "");
   }
@@ -447,10 +449,9 @@ void CommitQueue::FailBarriers(ClientSession& s, CommitFailure why, absl::Functi
       continue;
     }
     if (!b.refusal && fails(b)) {
-      const bool doubtful = b.write && (b.fenced || points_.reports_doubt());
-      for (uint32_t n = 0; n < b.replies; ++n) out.Append((doubtful ? in_doubt : error).view());
+      for (uint32_t n = 0; n < b.replies; ++n) out.Append((b.write ? in_doubt : error).view());
       loop_->stats().commit_failures += b.replies;
-      meter_->CountUndelivered(doubtful ? in_doubt.view().substr(1) : std::string_view(no_effect), b.replies);
+      meter_->CountUndelivered(b.write ? in_doubt.view().substr(1) : std::string_view(no_effect), b.replies);
       at = b.end;
       // A reply of several shards stands here once for each.
       while (!kept.empty() && kept.back().begin == begin) kept.PopBack();

@@ -49,7 +49,7 @@ class CommitQueue {
   bool awaits_replicas() const { return points_.awaits_replicas(); }
   LogWaits& waits() { return waits_; }
   storage::Log* log(uint32_t shard) const { return shards_.at(shard).last_log(); }
-  // The error that replies for this storage shard get, or empty.
+  // Why this storage shard cannot store the writes that have run, or empty.
   const std::string& failure(uint32_t shard) const { return failures_[shard]; }
   storage::Lsn Committed(uint32_t shard, const storage::Log& log) { return points_.Committed(shard, log); }
 
@@ -83,7 +83,7 @@ class CommitQueue {
   void Tick();
   // Call this when the node starts or stops accepting writes.
   void OnLeadership(bool primary);
-  // Replies that wait for this shard get `why`, now and until its log recovers.
+  // Replies that wait for this shard get `why`, now and until its log recovers. Those of writes get INDOUBT.
   void FailShard(uint32_t shard, const std::string& why);
   void FailAllShards(const std::string& why);
 

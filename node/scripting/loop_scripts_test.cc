@@ -137,7 +137,7 @@ TEST(ScriptingInACluster, OneThatOutlastsTheLeaseIsNotAcknowledged) {
   ASSERT_TRUE(Await([&] { return !node.log(storage::KeySlot("key") % 2).slots().empty(); }));
   node.bus().set_writable_until(0);
   const TestClient second(node);
-  EXPECT_THAT(client.ReadReply(), StartsWith("-UNBLOCKED"));
+  EXPECT_THAT(client.ReadReply(), StartsWith("-INDOUBT"));
 }
 
 TEST_P(Scripting, LoopsShareScriptsFunctionsMonitorsAndQuestions) {

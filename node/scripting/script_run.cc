@@ -319,7 +319,7 @@ ScriptRetry ScriptRun::End(size_t start) {
         "UNBLOCKED this node has lost the right to write while the script ran: what it wrote may be lost");
   }
   Buffer& out = *call_.reply->buffer();
-  if (written_ && env_.home->routing().governed() && start < out.size() && SuggestsNoEffect(out.view().substr(start))) {
+  if (written_ && start < out.size() && SuggestsNoEffect(out.view().substr(start))) {
     const std::string error = InDoubt(out.view().substr(start, out.view().find('\r', start) - start));
     out.Truncate(start);
     call_.reply->Error(error);

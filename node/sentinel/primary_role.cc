@@ -45,11 +45,9 @@ absl::Status PrimaryRole::CheckWritable() const {
 
 const char* PrimaryRole::WhyReadOnly() const {
   if (parts_.home->gate().guard.few_replicas) return "the node has fewer replicas than min-replicas-to-write";
-  for (uint32_t shard = 0; shard < parts_.commits->shard_count(); ++shard) {
-    if (!parts_.commits->failure(shard).empty()) return "the node cannot write its AOF";
-  }
-  const storage::Saver* const saver = parts_.node->data().saver();
-  return saver != nullptr && saver->refuses_writes() ? "the node cannot save its snapshot" : nullptr;
+  const DiskStatus disk = parts_.node->disk_status();
+  if (!disk.log_error.empty()) return "the node cannot write its AOF";
+  return disk.save_error.empty() ? nullptr : "the node cannot save its snapshot";
 }
 
 void PrimaryRole::Update() {

@@ -12,7 +12,6 @@
 #include "node/dispatch/blocking.h"
 #include "node/net/connections.h"
 #include "node/replies/ack_waits.h"
-#include "node/replies/commit_queue.h"
 #include "node/runtime/event_loop.h"
 #include "node/runtime/timer.h"
 #include "node/shards/home_shards.h"
@@ -26,7 +25,6 @@ class PrimaryRole {
     EventLoop* loop;
     HomeShards* home;
     Connections* connections;
-    CommitQueue* commits;
     AckWaits* waits;
     Blocking* blocking;
   };

@@ -46,7 +46,7 @@ LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& s
       waits_(&loop_, &shared->shards, &connections_, &commits_, &deferred_, &replication_),
       survey_(&loop_, &shared->apis, &shared->placement, &locks_, &deferred_),
       blocking_(&loop_, &shared->blocking, &locks_, &home_, &executor_, &outbox_, &connections_, &deferred_),
-      role_({node, &loop_, &home_, &connections_, &commits_, &waits_, &blocking_}),
+      role_({node, &loop_, &home_, &connections_, &waits_, &blocking_}),
       sentinel_(node, this, &connections_, &role_, FindCommand),
       forwarder_({node, this, &loop_, &connections_, &meter_, &shared->broker, &shared->scripts, &shared->libraries}),
       busy_({services.shutdown, &loop_, &locks_, &connections_, &publisher_, &replication_, &commits_, &waits_,

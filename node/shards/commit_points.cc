@@ -12,7 +12,6 @@ void CommitPoints::Configure(const Config& config, bool logged) {
   uses_memory_logs_ |= confirms_applied_ || config.write_commit == WriteCommit::kQuorumMemory;
   const bool syncs = EffectiveCommit(config) != WriteCommit::kMemory && (logged || !uses_memory_logs_);
   on_disk_ = syncs || (fence_.governed() && !confirms_applied_);
-  reports_doubt_ = fence_.active() || WantsQuorum(config);
   policy_ = &local_;
   if (fence_.governed() || WaitsForReplicas(config)) policy_ = &replica_;
   if (fence_.active()) policy_ = &quorum_;
@@ -24,7 +23,7 @@ storage::Lsn CommitPoints::Confirmed(uint32_t shard, storage::Lsn local) {
   return confirmed;
 }
 
-CommitFailure CommitPoints::CheckWrite(uint32_t shard, storage::Lsn lsn) {
+CommitFailure CommitPoints::CheckReplicaCount(uint32_t shard, storage::Lsn lsn) {
   const CommitInputs in = inputs_();
   if (policy_->CountsReplicas(in) && replica_.Received(in, shard) < lsn) return {kTooFewConfirmed};
   return {};

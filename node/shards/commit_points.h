@@ -34,7 +34,9 @@ class CommitPoints {
     return awaits_replicas() ? Confirmed(shard, local) : local;
   }
   // Returns the reason, if any, why a write that is committed up to `lsn` must still not be acknowledged.
-  CommitFailure CheckWrite(uint32_t shard, storage::Lsn lsn);
+  CommitFailure CheckWrite(uint32_t shard, storage::Lsn lsn) {
+    return awaits_replicas() ? CheckReplicaCount(shard, lsn) : CommitFailure();
+  }
 
   bool on_disk() const { return on_disk_; }
   // See CopyBoard.
@@ -43,10 +45,6 @@ class CommitPoints {
   // AOF.
   bool uses_memory_logs() const { return uses_memory_logs_; }
   bool awaits_replicas() const { return policy_ != &local_; }
-  // Whether a write that cannot be committed is answered with INDOUBT.
-  bool reports_doubt() const { return reports_doubt_; }
-  // Whether the replies of writes can fail differently from those of reads.
-  bool separates_writes() const { return awaits_replicas() && (reports_doubt_ || policy_->CountsReplicas(inputs_())); }
 
   CommitFailure OnTick(CommitPolicy::HasWaited waited) { return policy_->OnTick(inputs_(), waited); }
   CommitFailure OnDemotion() const { return policy_->OnDemotion(); }
@@ -55,6 +53,7 @@ class CommitPoints {
 
  private:
   storage::Lsn Confirmed(uint32_t shard, storage::Lsn local);
+  CommitFailure CheckReplicaCount(uint32_t shard, storage::Lsn lsn);
 
   const std::function<CommitInputs()> inputs_;
   const CopyBoard* const copies_;
@@ -63,7 +62,7 @@ class CommitPoints {
   ReplicaCommit replica_;
   QuorumCommit quorum_{&fence_, &replica_};
   CommitPolicy* policy_ = &local_;
-  bool on_disk_ = false, reports_doubt_ = false, confirms_applied_ = false, uses_memory_logs_ = false;
+  bool on_disk_ = false, confirms_applied_ = false, uses_memory_logs_ = false;
 };
 
 }  // namespace skein::node

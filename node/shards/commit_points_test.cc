@@ -133,7 +133,7 @@ TEST_F(CommitPolicies, TheClusterOverridesAWeakerDirective) {
   EXPECT_EQ(points.OnDemotion().error, kReplacedUnconfirmed);
   points.fence().Apply(topology_, 1);
   points.Configure(config, /*logged=*/true);
-  EXPECT_TRUE(points.on_disk() && points.reports_doubt());
+  EXPECT_TRUE(points.on_disk());
   EXPECT_FALSE(points.OnDemotion());
 }
 

@@ -5,6 +5,7 @@
 #include <thread>
 #include <vector>
 
+#include "node/api/refusals.h"
 #include "node/tests/node_testing.h"
 #include "storage/base/slot.h"
 
@@ -117,15 +118,15 @@ TEST_P(Commit, RepliesThatWaitForABrokenLogGetTheReason) {
   Settle(shard, before);
   EXPECT_FALSE(client.HasInput());
   node_.log(shard).SetMayWrite(absl::FailedPreconditionError(why));
-  EXPECT_EQ(client.ReadReply(), "-" + why + "\r\n");
-  EXPECT_EQ(client.ReadReply(), "-" + why + "\r\n");
+  EXPECT_EQ(client.ReadReply(), "-" + InDoubt(why) + "\r\n");
+  EXPECT_EQ(client.ReadReply(), "-" + InDoubt(why) + "\r\n");
   EXPECT_EQ(client.ReadReply(), "+PONG\r\n");
   EXPECT_EQ(client.Ask({"SET", key, "3"}), "-" + why + "\r\n");
   // This one waits for the other shards first, and then is not left waiting for the broken one.
   for (uint32_t s = 0; s < shards_; ++s) {
     if (s != shard) node_.log(s).Advance();
   }
-  EXPECT_EQ(all.ReadReply(), "-" + why + "\r\n");
+  EXPECT_EQ(all.ReadReply(), "-" + InDoubt(why) + "\r\n");
   EXPECT_EQ(all.ReadReply(), "+PONG\r\n");
   // It recovers.
   node_.log(shard).set_automatic(true);
@@ -147,7 +148,7 @@ TEST_P(Commit, ALargeValueBehindAFailedReplyArrivesWhole) {
   client.Send("SET " + key + " 1\r\nGET " + large + "\r\n");
   Settle(shard, before);
   node_.log(shard).SetMayWrite(absl::FailedPreconditionError("MISCONF broken"));
-  EXPECT_EQ(client.ReadReply(), "-MISCONF broken\r\n");
+  EXPECT_EQ(client.ReadReply(), "-" + InDoubt("MISCONF broken") + "\r\n");
   // A read of the same storage shard fails with the write.
   EXPECT_TRUE(client.ReadReply() == (shards_ == 1 ? "-MISCONF broken\r\n" : "$100000\r\n" + value + "\r\n"));
 }

@@ -19,17 +19,13 @@ from node import Node, Row, parse_address
 ANSWER_SECONDS = 1.0  # after which an answer is not waited for any more
 REDIRECTIONS = 16
 NOT_PRIMARY = "READONLY (the node is a replica)"
-# Errors that come before anything is carried out. MISCONF may come after: to a write that waited for its sync.
-REFUSALS = {"MOVED", "ASK", "CLUSTERDOWN", "TRYAGAIN", "READONLY", "LOADING", "MASTERDOWN", "OOM", "NOREPLICAS", "ERR",
-            "NOAUTH", "NOPERM", "CROSSSLOT", "EXECABORT", "BUSY"}
 # An outcome that is not ACKNOWLEDGED comes with the text of the error as its reply.
 Answer = tuple[Any, Outcome]
 
 
-def outcome_of(error: resp.Error, quorum: bool) -> Outcome:
-    """With write-commit quorum, every error but INDOUBT promises that the write did not happen."""
-    refused = error.code not in ("INDOUBT", steps.BEGUN) if quorum else error.code in REFUSALS
-    return Outcome.REFUSED if refused else Outcome.UNKNOWN
+def outcome_of(error: resp.Error) -> Outcome:
+    """Every error but INDOUBT promises that the write did not happen."""
+    return Outcome.UNKNOWN if error.code in ("INDOUBT", steps.BEGUN) else Outcome.REFUSED
 
 
 def is_primary(role: Any) -> bool:
@@ -50,7 +46,7 @@ class Router:
     def __init__(self, fleet: Fleet, whole_database: int | None = None, proxy: bool | None = None) -> None:
         """A client of a whole database always uses proxy-port. For others, the fleet decides unless `proxy` does."""
         self._database = whole_database
-        self._quorum, self._unsharded = fleet.quorum, fleet.unsharded
+        self._unsharded = fleet.unsharded
         self._fleet = fleet
         self._proxy = whole_database is not None or (fleet.through_proxy() if proxy is None else proxy)
         self._ranges: list[tuple[int, int, Node]] = []
@@ -123,7 +119,7 @@ class Router:
         try:
             return ask(self._connections[node]), Outcome.ACKNOWLEDGED
         except resp.Error as error:
-            return str(error), outcome_of(error, self._quorum)
+            return str(error), outcome_of(error)
         except NO_ANSWER as error:
             self._drop(node)
             return "%s (%s)" % ("timeout" if isinstance(error, TimeoutError) else "disconnected", node), Outcome.UNKNOWN

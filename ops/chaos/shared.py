@@ -153,5 +153,5 @@ class SharedLoad:
             try:
                 answer = connection.reply(), Outcome.ACKNOWLEDGED
             except resp.Error as error:
-                answer = str(error), outcome_of(error, self._fleet.quorum)
+                answer = str(error), outcome_of(error)
             waiting.popleft()(*answer)

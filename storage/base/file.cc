@@ -98,6 +98,15 @@ class PosixFile : public File {
     return rc < 0 ? ErrnoStatus(errno, path_) : absl::OkStatus();
   }
 
+  absl::Status Allocate(uint64_t offset, uint64_t size) override {
+    int rc;
+    do {
+      rc = fallocate(fd_.get(), FALLOC_FL_KEEP_SIZE, static_cast<off_t>(offset), static_cast<off_t>(size));
+    } while (rc < 0 && errno == EINTR);
+    if (rc == 0) return absl::OkStatus();
+    return errno == ENOSPC || errno == EDQUOT ? ErrnoStatus(errno, path_) : File::Allocate(offset, size);
+  }
+
   absl::Status Sync() override {
     // Not repeated on EINTR or anything else: after a failed sync nobody knows what is on disk.
     return fdatasync(fd_.get()) < 0 ? ErrnoStatus(errno, path_) : absl::OkStatus();

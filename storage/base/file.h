@@ -33,6 +33,9 @@ class File {
   // pieces are not changed.
   virtual absl::Status WriteAt(uint64_t offset, const std::vector<iovec>& pieces) = 0;
   virtual absl::Status Truncate(uint64_t size) = 0;
+  // Allocates disk space for a range without changing the file's size. Truncate frees what lies beyond the end.
+  // ResourceExhausted if the disk is full, and Unimplemented if the space cannot be allocated for another reason.
+  virtual absl::Status Allocate(uint64_t /*offset*/, uint64_t /*size*/) { return absl::UnimplementedError(""); }
   // Returns once the data, and the size, are on stable storage (fdatasync).
   virtual absl::Status Sync() = 0;
   virtual absl::StatusOr<uint64_t> Size() = 0;

@@ -67,7 +67,12 @@ absl::Status AofLog::WhyNot() const {
     if (provisional_.load(std::memory_order_relaxed)) return absl::OkStatus();
     std::string reason = failed->Reason();
     // Empty if it has just come back.
-    return reason.empty() ? absl::OkStatus() : absl::FailedPreconditionError(reason);
+    if (reason.empty()) return absl::OkStatus();
+    absl::Status refusal = absl::FailedPreconditionError(reason);
+    // A later change of the state is reported as progress, so the caller asks again.
+    const AofWriter::State state = failed->state();
+    const bool stores = state == AofWriter::State::kDiskFull || state == AofWriter::State::kOk;
+    return stores ? MarkStillStores(std::move(refusal)) : refusal;
   }
   if (pending_bytes() >= options_.buffer_limit) return absl::UnavailableError("the log buffer is full");
   if (writer_->SyncIsSlow()) return absl::UnavailableError("a sync of the log is slow");

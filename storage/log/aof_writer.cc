@@ -14,6 +14,8 @@ namespace {
 
 // How often a write that fails is tried again once the writer is to end.
 constexpr int kTriesWhenStopping = 3;
+// How often a full disk is checked for free space.
+constexpr std::chrono::nanoseconds kSpaceCheck = std::chrono::milliseconds(100);
 
 int64_t Nanos(std::chrono::steady_clock::time_point t) {
   return std::chrono::duration_cast<std::chrono::nanoseconds>(t.time_since_epoch()).count();
@@ -105,7 +107,11 @@ AofWriter::Counters AofWriter::counters() const {
 }
 
 void AofWriter::Run() {
-  while (!gave_up_) {
+  for (bool first = true; !gave_up_; first = false) {
+    if (first || state() == State::kDiskFull) {
+      const std::lock_guard<std::mutex> pen(pen_);
+      KeepSpareSpace(file_.size);
+    }
     // Read before what is published: everything published before Stop is seen.
     const bool draining = stopping();
     if (!draining && fsync() == AppendFsync::kAlways) AwaitCompany();
@@ -123,6 +129,7 @@ void AofWriter::Run() {
       if (rotates && state() == State::kOk && durable() != written()) Sync();
       const std::lock_guard<std::mutex> pen(pen_);
       ServeRequest();
+      KeepSpareSpace(file_.size);
     }
     if (drained) break;
     Rest();
@@ -131,6 +138,7 @@ void AofWriter::Run() {
     // A failure leaves zeros, which are valid.
     const std::lock_guard<std::mutex> pen(pen_);
     reserved_.Release(file_.file.get(), file_.size).IgnoreError();
+    spare_.Release(file_.file.get(), file_.size);
   }
   if (gave_up_ || state() == State::kPoisoned) {
     LOG(ERROR) << "shard " << options_.shard << ": " << file_.path << ": the log ended with "
@@ -159,6 +167,7 @@ void AofWriter::Rest() {
     limit = std::max<std::chrono::nanoseconds>(last_sync_ + options_.sync_interval - Clock::now(),
                                                std::chrono::nanoseconds(0));
   }
+  if (state() == State::kDiskFull) limit = awaits ? std::min(limit, kSpaceCheck) : kSpaceCheck;
   parker_.Park(limit);
 }
 
@@ -189,12 +198,35 @@ void AofWriter::WriteGroup(Lsn published) {
   if (state() == State::kWriteFails) {
     LOG(WARNING) << "shard " << options_.shard << ": writing to " << file_.path << " works again";
     SetState(State::kOk, "");
+    KeepSpareSpace(file_.size);
   }
+}
+
+void AofWriter::KeepSpareSpace(uint64_t end) {
+  const absl::Status status = spare_.Keep(file_.file.get(), end);
+  if (status.ok() && state() == State::kDiskFull) {
+    LOG(WARNING) << "shard " << options_.shard << ": writing to " << file_.path << " works again";
+    SetState(State::kOk, "", /*from=*/State::kDiskFull);
+  } else if (!status.ok() && state() == State::kOk) {
+    write_errors_.fetch_add(1, std::memory_order_relaxed);
+    LOG(ERROR) << "shard " << options_.shard
+               << ": writes are refused until the disk has free space: " << status.message() << SeeRunbook("disk-full");
+    SetState(State::kDiskFull, WriteFailure(status), /*from=*/State::kOk);
+    parker_.Wake(Parker::kPause);
+  }
+}
+
+std::string AofWriter::WriteFailure(const absl::Status& status) const {
+  return "MISCONF Errors writing to the AOF file of shard " + std::to_string(options_.shard) + ": " +
+         std::string(status.message()) + SeeRunbook("disk-full");
 }
 
 absl::Status AofWriter::TruncateFile() {
   const absl::Status status = file_.file->Truncate(file_.size);
-  if (status.ok()) reserved_.Forget();
+  if (status.ok()) {
+    reserved_.Forget();
+    spare_.Forget();
+  }
   return status;
 }
 
@@ -217,10 +249,7 @@ bool AofWriter::WriteUntilDone() {
     if (const absl::Status cut = TruncateFile(); !cut.ok() && failures == 1) {
       LOG(ERROR) << "shard " << options_.shard << ": truncating to " << file_.size << " failed: " << cut.message();
     }
-    if (state() != State::kPoisoned) {
-      SetState(State::kWriteFails, "MISCONF Errors writing to the AOF file of shard " + std::to_string(options_.shard) +
-                                       ": " + std::string(status.message()) + SeeRunbook("disk-full"));
-    }
+    if (state() != State::kPoisoned) SetState(State::kWriteFails, WriteFailure(status));
     ServeRequest();
     if (dropped_) return false;
     if (!TryAgain(status, &tries_when_stopping, &pause)) return false;
@@ -296,10 +325,11 @@ void AofWriter::Sync() {
   if (fatal && options_.on_fatal) options_.on_fatal(why);
 }
 
-void AofWriter::SetState(State state, std::string reason) {
+void AofWriter::SetState(State state, std::string reason, std::optional<State> from) {
   {
     const std::lock_guard<std::mutex> lock(reason_mutex_);
-    if (state_.load(std::memory_order_relaxed) == state && reason_ == reason) return;
+    const State before = state_.load(std::memory_order_relaxed);
+    if ((before == state && reason_ == reason) || before != from.value_or(before)) return;
     reason_ = std::move(reason);
     if (!reason_.empty()) last_reason_ = reason_;
     state_.store(state, std::memory_order_seq_cst);

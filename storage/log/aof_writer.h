@@ -23,6 +23,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,7 @@
 #include "storage/log/place_index.h"
 #include "storage/log/record.h"
 #include "storage/log/reserved_space.h"
+#include "storage/log/spare_space.h"
 
 namespace skein::storage {
 
@@ -82,6 +84,7 @@ class AofWriter {
   // Why writes are off.
   enum class State : uint8_t {
     kOk,
+    kDiskFull,    // what has been appended is still written; see SpareSpace
     kWriteFails,  // the same bytes are being tried again and again
     kPoisoned,    // a sync has failed; until Revive
   };
@@ -229,7 +232,9 @@ class AofWriter {
   void AddPiece(char* data, size_t size);
   // One try to write the group.
   absl::Status PutGroup();
-  // It has been written.
+  // Renews the spare space after `end`, and turns writes off or on according to the result.
+  void KeepSpareSpace(uint64_t end);
+  // The group has been written.
   void FinishGroup();
   // Ends the single try of the loop or the stand-in; after an error the writer thread takes over. True: written.
   bool EndTry(const absl::Status& put);
@@ -262,7 +267,9 @@ class AofWriter {
   void Sync();
   // Until there is something to do.
   void Rest();
-  void SetState(State state, std::string reason);
+  // With `from`, does nothing in any other state.
+  void SetState(State state, std::string reason, std::optional<State> from = std::nullopt);
+  std::string WriteFailure(const absl::Status& status) const;
   void Progress();
   // on_progress, if somebody has asked for room since.
   void ReportRoom();
@@ -310,6 +317,7 @@ class AofWriter {
   std::mutex pen_;
   AofFile file_;  // which file it is, only the writer thread changes
   ReservedSpace reserved_;
+  SpareSpace spare_;
   char mark_[kMarkSize];
   std::vector<iovec> group_;
   uint64_t group_size_ = 0;

@@ -49,7 +49,8 @@ absl::Status AofWriter::Wait(Lsn lsn, uint64_t life, const std::atomic<bool>* ca
     if (cancelled != nullptr && cancelled->load(std::memory_order_acquire)) return absl::CancelledError("cancelled");
     if (this->life() != life) return absl::CancelledError("the log has been replaced");
     if (reached() >= lsn) return absl::OkStatus();
-    if (state() != State::kOk) return absl::FailedPreconditionError(Reason());
+    const State now = state();
+    if (now != State::kOk && now != State::kDiskFull) return absl::FailedPreconditionError(Reason());
     if (ended_) return absl::CancelledError("the log is being closed");
     wait_changed_.wait(lock);
   }
@@ -134,6 +135,7 @@ absl::Status AofWriter::StartRotation(Request* request, bool* unsettled) {
   // Releases before 0.4.0 accept zeros only in the last file, as a torn tail.
   const bool shrinks = reserved_.extends_past(file_.size);
   if (absl::Status status = reserved_.Release(file_.file.get(), file_.size); !status.ok()) return status;
+  spare_.Release(file_.file.get(), file_.size);
   if (shrinks || durable() != written()) Sync();
   if (state() != State::kOk) return absl::FailedPreconditionError(Reason());
   KillPoint("rotate.old-synced");
@@ -196,6 +198,7 @@ absl::Status AofWriter::StartRestart(Request* request) {
 void AofWriter::Adopt(AofFile file, Lsn lsn) {
   file_ = std::move(file);
   reserved_.Forget();
+  spare_.Forget();
   file_size_.store(file_.size, std::memory_order_relaxed);
   dropped_ = true;
   places_.Clear();

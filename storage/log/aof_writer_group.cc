@@ -114,6 +114,7 @@ absl::Status AofWriter::PutGroup() {
   if (status.ok() && fsync() == AppendFsync::kAlways) {
     reserved_.Renew(file_.file.get(), file_.size + group_size_, group_size_);
   }
+  if (status.ok()) KeepSpareSpace(file_.size + group_size_);
   write_started_.store(0, std::memory_order_relaxed);
   return status;
 }

@@ -15,7 +15,7 @@ import resp
 from cells import Node
 from disks import Disk
 from support import clusters, harness, lost_slots
-from support.waits import await_thread, poll_until
+from support.waits import await_that, await_thread, poll_until
 
 SHARDS = 2
 EIO, ENOSPC, EROFS = 5, 28, 30
@@ -34,13 +34,15 @@ class Ledger:
         try:
             client.call("SET", key, value)
         except resp.Error as error:
+            if error.code != "INDOUBT":
+                self.possible[key].pop()
             return str(error)
         self.acknowledged[key] = value
         self.possible[key] = []
         return b"OK"
 
     def check(self, node):
-        """After a start: nothing acknowledged is lost, nothing is there that nobody sent."""
+        """After a start: nothing acknowledged is lost, nothing is there that was refused or never sent."""
         with node.client(timeout=30) as client:
             for key, values in self.possible.items():
                 found = client.call("GET", key)
@@ -95,7 +97,7 @@ def write_until_refused(client, ledger, source, timeout=30):
     while time.monotonic() < deadline:
         key = next(source)
         reply = ledger.write(client, key, VALUE)
-        if reply != b"OK":
+        if reply != b"OK" and not reply.startswith("INDOUBT"):
             return key, reply
     pytest.fail("nothing was refused")
 
@@ -151,6 +153,28 @@ def test_L15_a_full_disk_refuses_writes_until_there_is_room(make_node, tmpfs, po
                 pass
 
     refused_and_back(node, Ledger(), keys(), fill, filler.unlink, "No space left on device")
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("policy", ("always", "everysec"))
+def test_a_full_disk_loses_no_popped_element(make_node, tmpfs, policy):
+    node = make_node(tmpfs, policy).ready()
+    jobs = [b"%d" % number for number in range(30000)]
+    node.call("RPUSH", "jobs", *jobs)
+    node.call("BGREWRITEAOF")  # The new file needs its own spare space.
+    await_that(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0")
+    space = os.statvfs(tmpfs)
+    (tmpfs / "filler").write_bytes(bytes(space.f_bavail * space.f_frsize))
+    replies = []
+    with node.client(timeout=30) as client:
+        while not replies or isinstance(replies[-1], bytes):
+            replies += client.pipeline([["LPOP", "jobs"]] * 200)
+    assert {reply.code for reply in replies if isinstance(reply, resp.Error)} == {"MISCONF"}
+    (tmpfs / "filler").unlink()
+    await_that(lambda: node.call("SET", "{jobs}probe", 1))
+    node.kill()
+    popped = [reply for reply in replies if isinstance(reply, bytes)]
+    assert popped + node.ready().call("LRANGE", "jobs", 0, -1) == jobs
 
 
 @pytest.mark.parametrize("policy", ("always", "everysec"))

@@ -107,7 +107,7 @@ def test_a_full_volume(local_cluster: LocalCluster, release: Release) -> None:
     release.install("primaries=2", "persistence.storageClass=" + storage_class)
     before, value = release.incarnations(), "x" * 4000000
     assert release.call("SET", "{before}", value) == "OK"  # another slot of the same primary
-    with pytest.raises(resp.Error, match="MISCONF"):
+    with pytest.raises(resp.Error, match="^(MISCONF|INDOUBT) .*No space left"):
         for written in range(20):
             release.call("SET", "{full}%d" % written, value)
     assert written > 4

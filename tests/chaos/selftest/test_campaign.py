@@ -111,11 +111,10 @@ def test_every_fault_runs_with_one_and_two_replicas_and_a_seed_repeats_its_round
     assert all(campaign.schedule(faults, range(one.seed, one.seed + 1), None) == [one] for one in planned)
 
 
-@pytest.mark.parametrize("text, plain, quorum", [
-    ("INDOUBT x", Outcome.UNKNOWN, Outcome.UNKNOWN), ("UNBLOCKED x", Outcome.UNKNOWN, Outcome.REFUSED),
-    ("MISCONF x", Outcome.UNKNOWN, Outcome.REFUSED), ("MOVED 1 a:1", Outcome.REFUSED, Outcome.REFUSED)])
-def test_only_indoubt_leaves_a_write_open_in_quorum_mode(text: str, plain: Outcome, quorum: Outcome) -> None:
-    assert (outcome_of(resp.Error(text), False), outcome_of(resp.Error(text), True)) == (plain, quorum)
+@pytest.mark.parametrize("text, outcome", [("INDOUBT x", Outcome.UNKNOWN), ("UNBLOCKED x", Outcome.REFUSED),
+                                           ("MISCONF x", Outcome.REFUSED), ("MOVED 1 a:1", Outcome.REFUSED)])
+def test_only_indoubt_leaves_a_write_open(text: str, outcome: Outcome) -> None:
+    assert outcome_of(resp.Error(text)) == outcome
 
 
 @pytest.mark.parametrize("me", "pr")

@@ -31,6 +31,8 @@ def refusal_of_writes(sandbox):
                 try:
                     client.call("SET", "filler:%d" % index, "x" * 20000)
                 except resp.Error as error:
+                    if error.code == "INDOUBT":  # This write has run. The next one is refused.
+                        continue
                     refusals.append(sandbox.shown(str(error)))
                     return True
         return False

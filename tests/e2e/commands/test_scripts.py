@@ -191,7 +191,7 @@ def test_no_write_is_acknowledged_after_a_takeover_during_a_long_script(make_nod
         await_that(lambda: refusal(primary, "SET", key_in(1), 1).startswith(("CLUSTERDOWN", "MOVED")))
         for _ in range(20):
             stack.enter_context(primary.client())
-        with pytest.raises(resp.Error, match="UNBLOCKED"):
+        with pytest.raises(resp.Error, match="^INDOUBT"):
             client.reply()
 
 

@@ -165,7 +165,7 @@ def test_reads_of_a_full_server(disks: Disks, mode: str) -> None:
     node = disks.make(cluster_enabled="no", appendonly="yes", write_commit=mode).start()
     node.call("MSET", "{user}name", "old", "other", "old")
     disks.set(node, *FULL)
-    with pytest.raises(resp.Error, match="^MISCONF "):
+    with pytest.raises(resp.Error, match="^INDOUBT "):
         node.call("SET", "{user}photo", "new")
     assert node.call("GET", "other") == b"old" and node.call("PING") == b"PONG"
     reads = [["GET", "{user}name"], ["MGET", "other", "{user}name"], ["SCAN", 0], ["KEYS", "*"], ["DBSIZE"],
@@ -177,6 +177,40 @@ def test_reads_of_a_full_server(disks: Disks, mode: str) -> None:
         assert not [reply for reply in replies[:-1] if isinstance(reply, resp.Error)]
     else:
         assert replies[-2] != b"new"
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("mode", ["memory", "disk", "replica"])
+@pytest.mark.parametrize("pop", [[["LPOP", "jobs"]], [["MULTI"], ["LPOP", "jobs"], ["EXEC"]],
+                                 [["EVAL", "return redis.call('LPOP', KEYS[1])", 1, "jobs"]]],
+                         ids=["command", "transaction", "script"])
+def test_only_indoubt_follows_a_write_that_has_run(disks: Disks, mode: str, pop: list[list[Any]]) -> None:
+    node = disks.make(cluster_enabled="no", appendonly="yes", write_commit=mode).start()
+    node.call("RPUSH", "jobs", *range(10))
+    disks.set(node, *FULL)
+    with node.client() as client:
+        codes = [client.pipeline(pop)[-1].code for _ in range(3)]
+    assert codes[-1] != "INDOUBT"
+    disks.set(node)
+    await_that(lambda: node.call("SET", "probe", 1))
+    assert node.call("LLEN", "jobs") == 10 - codes.count("INDOUBT")
+
+
+def test_a_blocked_pop_that_cannot_be_logged_is_in_doubt(disks: Disks) -> None:
+    node = disks.make(cluster_enabled="no", appendonly="yes").start()
+    with node.client() as worker, node.client() as producer:
+        worker.send("BLPOP", "jobs", 0)
+        await_that(lambda: node.info("clients")["blocked_clients"] == "1")
+        disks.set(node, *FULL)
+        producer.send("RPUSH", "jobs", 1)
+        assert producer.raw_reply().startswith(b"-INDOUBT ") and worker.raw_reply().startswith(b"-INDOUBT ")
+
+
+def test_a_script_that_has_written_returns_no_error_that_invites_a_retry(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no").start()
+    for command, code in ("GET", "TRYAGAIN"), ("INCR", "INDOUBT"):
+        with pytest.raises(resp.Error, match="^%s " % code):
+            node.call("EVAL", "redis.call(ARGV[1], KEYS[1]) return redis.error_reply('TRYAGAIN x')", 1, "k", command)
 
 
 def test_ping_tells_redis_sentinel_of_a_full_disk(disks: Disks) -> None:

@@ -248,7 +248,7 @@ def test_reads_go_on_without_enough_replicas(make_node: Callable[..., harness.No
     assert primary.call("SET", "expired", "1", "PX", 1) == b"OK"
     with frozen(replica), primary.client() as client:
         replies = client.pipeline([("SET", "key", "new"), ("GET", "key")])
-        assert "UNBLOCKED" in str(replies[0]) and replies[1] == b"new"
+        assert replies[0].code == "INDOUBT" and replies[1] == b"new"
         assert client.call("GET", "expired") is None  # logs a deletion
         await_that(lambda: "NOREPLICAS" in str(client.pipeline([("SET", "key", "newer")])[0]))
 

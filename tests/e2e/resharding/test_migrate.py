@@ -160,7 +160,7 @@ def test_a_flight_ends_with_the_role_and_with_the_node(make_node: Make) -> None:
     node.call("SET", "a", 1)
     with in_flight(node, "a") as (client, _):
         node.call("REPLICAOF", HOST, harness.free_port())
-        with pytest.raises(resp.Error, match="UNBLOCKED"):
+        with pytest.raises(resp.Error, match="^INDOUBT"):
             client.reply()
     assert said(node, "MIGRATE %s %d a 0 0" % (HOST, node.port))[0].startswith("READONLY")
     node.call("REPLICAOF", "NO", "ONE")

@@ -71,7 +71,7 @@ def test_a_replaced_primary_closes_its_connections(make_node: MakeNode, write_co
 
 
 @pytest.mark.parametrize("write_commit, reply",
-                         [("quorum", b"-INDOUBT"), ("replica", b"-UNBLOCKED"), ("memory", b"+OK")])
+                         [("quorum", b"-INDOUBT"), ("replica", b"-INDOUBT"), ("memory", b"+OK")])
 def test_an_isolated_primary_answers_and_then_closes(make_node: MakeNode, write_commit: str, reply: bytes) -> None:
     primary, *replicas = nodes = sentinels.form(make_node, write_commit=write_commit, client_loops=2)
     with primary.client(launcher.START_TIMEOUT) as writer, closes_its_clients(primary):
