@@ -7,16 +7,12 @@
 #include "glog/logging.h"
 #include "storage/folder/flip.h"
 #include "storage/folder/layout.h"
+#include "storage/folder/ownership.h"
 #include "storage/import/import.h"
-#include "storage/rdb/decoder.h"
-#include "storage/shard/digest.h"
+#include "storage/import/same_data.h"
 
 namespace skein::storage {
 namespace {
-
-// Keys of an RDB file that are in memory at once, beside what is compared with them.
-constexpr uint64_t kCompared = 1u << 16;
-constexpr uint64_t kComparedBytes = 64u << 20;
 
 std::string DumpPath(const DataSetOptions& options) { return JoinPath(options.dir, options.save.rdb_name); }
 
@@ -39,56 +35,19 @@ FoundLog Dated(const DataSetOptions& options, FoundLog log, const DumpHead& dump
   return log;
 }
 
-// Sums up what a file holds, a part at a time.
-class Summing : public RdbVisitor {
- public:
-  explicit Summing(const DataSetOptions& options) : options_(options) { Begin(); }
-  absl::Status OnDefinitions(const StoredDefinitions& definitions) override {
-    part_->LoadDefinitions(definitions);
-    return absl::OkStatus();
+// Whether a server with appendonly no must leave the AOF alone, because another server in its directory has written it.
+absl::StatusOr<bool> AofIsOfAnotherServer(const DataSetOptions& options) {
+  const std::string owner = OtherAofOwner(options);
+  FileSystem* const fs = FileSystemOf(options);
+  if (owner.empty() || !fs->Exists(AppendDir(options)).value_or(true)) return false;
+  if (options.save.save_points.empty() || fs->Exists(DumpPath(options)).value_or(false) || !CheckLock(options).ok()) {
+    return true;
   }
-  absl::Status OnItem(const RdbItem& item) override {
-    if (!IsDatabaseId(item.db, options_.databases)) return absl::CancelledError("no log has that database");
-    part_->LoadItem(item);
-    ++keys_;
-    if (++held_ >= kCompared || part_->used_bytes() >= kComparedBytes) Begin();
-    return absl::OkStatus();
-  }
-  uint64_t keys() const { return keys_; }
-  Digest Sum() {
-    Begin();
-    return sum_;
-  }
-
- private:
-  void Begin() {
-    if (part_ != nullptr) sum_ ^= DigestOf(*part_);
-    part_ = std::move(ScratchShards(options_, 1).front());
-    held_ = 0;
-  }
-
-  const DataSetOptions& options_;
-  std::unique_ptr<Shard> part_;
-  uint64_t held_ = 0, keys_ = 0;
-  Digest sum_;
-};
-
-// Whether the RDB file holds just what the shards do. One that is damaged does not.
-bool HoldsTheSame(const DataSetOptions& options, const std::vector<std::unique_ptr<Shard>>& shards) {
-  absl::StatusOr<std::unique_ptr<File>> file = FileSystemOf(options)->Open(DumpPath(options), FileSystem::Mode::kRead);
-  if (!file.ok()) return false;
-  Summing summing(options);
-  RdbDecoderOptions decoder;
-  decoder.verify_checksum = options.save.checksum;
-  if (!ReadRdb(file->get(), DumpPath(options), 0, decoder, &summing).ok()) return false;
-  uint64_t keys = 0;
-  for (const std::unique_ptr<Shard>& shard : shards) {
-    for (const uint32_t db : shard->database_ids()) keys += shard->KeyCount(db);
-  }
-  if (keys != summing.keys()) return false;
-  Digest sum;
-  for (const std::unique_ptr<Shard>& shard : shards) sum ^= DigestOf(*shard);
-  return sum == summing.Sum();
+  // This may also be the same server with a new dbfilename, which must not start empty.
+  return absl::FailedPreconditionError(AppendDir(options) + ": was written by a server with dbfilename " + owner +
+                                       "; to load it, start once with appendonly yes, and to start without its data, "
+                                       "set another appenddirname" +
+                                       SeeRunbook("folder-in-use"));
 }
 
 }  // namespace
@@ -103,6 +62,9 @@ absl::Status KeepOlder(const DataSetOptions& options, const std::string& name, c
 }
 
 absl::StatusOr<bool> HoldsLogs(const DataSetOptions& options) {
+  const absl::StatusOr<bool> foreign = AofIsOfAnotherServer(options);
+  if (!foreign.ok()) return foreign.status();
+  if (*foreign) return false;
   FileSystem* const fs = FileSystemOf(options);
   const absl::StatusOr<std::vector<std::string>> names = fs->List(AppendDir(options));
   if (!names.ok() && !absl::IsNotFound(names.status())) return names.status();
@@ -149,7 +111,7 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   const Verdict verdict = Judge(dated, Ordered(options, dated, **dump));
   // A node that saved and ended: the log goes on, so that those who follow it do.
   const bool asks = log.off == 0 && shards != nullptr && !verdict.dump_in_log;
-  return asks && HoldsTheSame(options, *shards) ? alone : verdict;
+  return asks && DumpHoldsTheSame(options, *shards) ? alone : verdict;
 }
 
 absl::StatusOr<Ready> MakeReady(const DataSetOptions& options) {

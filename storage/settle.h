@@ -1,5 +1,5 @@
 // Chooses what to load at startup if the data directory has several candidates: Skein's AOF, an RDB file, or an AOF of
-// Redis or Valkey. The newest wins (storage/folder/newest.h). The others are kept under new names, unless the winner
+// Redis or Valkey. See storage/folder/newest.h and FindImport. The others are kept under new names, unless the winner
 // contains all their data.
 //
 // One thread. Functions that change files need the directory's lock.
@@ -20,7 +20,8 @@
 
 namespace skein::storage {
 
-// Whether the directory has any AOF, even an incomplete one. Changes nothing.
+// With appendonly no: whether the directory has an AOF, even an incomplete one, that is not another server's. Changes
+// nothing.
 absl::StatusOr<bool> HoldsLogs(const DataSetOptions& options);
 
 // These describe the logs from the manifest alone, and after their files have been read.

@@ -219,7 +219,8 @@ absl::Status CheckSharedState(const Config& c) {
 
 storage::EvictionRule Config::eviction_rule() const {
   using First = storage::EvictionRule::First;
-  const std::string_view policy = maxmemory_policy;
+  // A policy alone is no consent to eviction: OBJECT FREQ and redis-cli --hotkeys need one too.
+  const std::string_view policy = maxmemory_derived() ? std::string_view() : maxmemory_policy;
   const First first = policy.ends_with("lru")      ? First::kLeastRecent
                       : policy.ends_with("lfu")    ? First::kLeastUsed
                       : policy.ends_with("ttl")    ? First::kSoonestGone
@@ -323,6 +324,7 @@ uint32_t MinReplicas(const Config& c) { return c.min_replicas_max_lag != 0 ? c.m
 
 uint64_t ClientMemoryLimit(const Config& config) {
   constexpr uint64_t kMinimum = 128u << 10;  // as in Redis: a mistyped limit must not lock everybody out
+  if (config.maxmemory_clients_percent && config.maxmemory_derived()) return 0;
   const uint64_t bytes = config.maxmemory_clients * (config.maxmemory_clients_percent ? config.maxmemory / 100 : 1);
   return bytes == 0 ? 0 : std::clamp<uint64_t>(bytes, kMinimum, INT64_MAX);
 }

@@ -132,7 +132,11 @@ struct Config {
             {zset_max_listpack_entries, zset_max_listpack_value},
             {list_max_listpack_size}};
   }
-  uint64_t maxmemory = 0;  // see MemoryAccount; 0: no limit
+  uint64_t maxmemory = 0;         // see MemoryAccount; 0: no limit
+  bool maxmemory_given = false;   // the directive has been set, even if to 0
+  uint64_t container_memory = 0;  // see SetContainerMemory
+  // Such a limit refuses writes, but never evicts keys and is never saved.
+  bool maxmemory_derived() const { return !maxmemory_given && container_memory != 0; }
   std::string maxmemory_policy = "noeviction";
   uint32_t maxmemory_samples = 5;
   uint32_t lfu_log_factor = 10, lfu_decay_time = 1;

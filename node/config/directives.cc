@@ -59,6 +59,7 @@ absl::StatusOr<std::string> Canonical(const Directive& d, const std::string& wor
 }
 
 void Store(const Directive& d, const std::string& value, Config* config) {
+  if (d.given != nullptr) config->*d.given = true;
   std::visit(
       [&](auto member) {
         using Member = decltype(member);
@@ -184,7 +185,9 @@ absl::Status ApplyDirective(const Directive& d, const Words& words, Config* conf
   return ApplyScalar(d, words, config);
 }
 
-bool IsUnset(const Directive& d, const Config& config) { return d.type == Type::kEnum && FieldText(d, config).empty(); }
+bool IsUnset(const Directive& d, const Config& config) {
+  return d.given != nullptr ? !(config.*d.given) : d.type == Type::kEnum && FieldText(d, config).empty();
+}
 
 std::string DirectiveValue(const Directive& d, const Config& config) {
   if (d.type == Type::kCustom) return Join(d.format(config), " ");
@@ -192,7 +195,7 @@ std::string DirectiveValue(const Directive& d, const Config& config) {
     const auto it = config.kept.find(std::string(d.name));
     return it == config.kept.end() ? std::string(d.standard) : it->second;
   }
-  return IsUnset(d, config) ? std::string(d.standard) : FieldText(d, config);
+  return d.type == Type::kEnum && IsUnset(d, config) ? std::string(d.standard) : FieldText(d, config);
 }
 
 std::vector<std::string> DirectiveLines(const Directive& d, const Config& config) {

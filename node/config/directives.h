@@ -56,6 +56,7 @@ struct Directive {
   Parse parse = nullptr;
   Format format = nullptr;
   Check check = nullptr;
+  bool Config::*given = nullptr;  // set together with `field`, if the default is derived
 
   bool Is(Flag flag) const { return (flags & flag) != 0; }
 };
@@ -72,7 +73,8 @@ std::string_view NearestDirective(std::string_view name);
 // are good, but this cannot be had here (fixed directives).
 absl::Status ApplyDirective(const Directive& directive, const std::vector<std::string>& words, Config* config);
 
-// Whether it is an enumeration whose field is still empty. That differs from setting the value that CONFIG GET shows.
+// Whether it is an enumeration whose field is still empty, or has a derived default. That differs from setting the
+// value that CONFIG GET shows.
 bool IsUnset(const Directive& directive, const Config& config);
 // The value as CONFIG GET shows it.
 std::string DirectiveValue(const Directive& directive, const Config& config);

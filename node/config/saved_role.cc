@@ -18,7 +18,7 @@ bool MayHaveCopyOnDisk(const Config& config) {
   const storage::DataSetOptions options = DataSetOptionsOf(config);
   storage::FileSystem* const fs = storage::FileSystemOf(options);
   if (!absl::IsNotFound(storage::ReadCopyId(fs, storage::AppendDir(options)).status())) return true;
-  return config.write_commit != WriteCommit::kQuorumMemory && !storage::IsMarkedInMemory(fs, options.dir);
+  return config.write_commit != WriteCommit::kQuorumMemory && !storage::IsMarkedInMemory(options);
 }
 
 }  // namespace

@@ -48,7 +48,8 @@ std::string PathOf(const Config& config, const std::string& file) {
 
 storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand import) {
   storage::DataSetOptions options;
-  options.dir = config.dir;
+  options.dir = DirMoved(config) ? config.home : config.dir;
+  options.node_file = config.cluster_config_file;
   options.append_dir = config.appenddirname;
   options.append_only = config.appendonly;
   options.fsync = EffectiveFsync(config);

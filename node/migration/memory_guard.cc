@@ -32,7 +32,7 @@ std::string NoRoomText(const GroupMemory& own, const ReplicaLimits& replicas, ui
 GroupMemory MemoryGuard::Own(const Config& config) const {
   GroupMemory own{.used = node_->shards().other_bytes(),
                   .maxmemory = config.maxmemory,
-                  .evicts = config.maxmemory_policy != "noeviction",
+                  .evicts = config.eviction_rule().first != storage::EvictionRule::First::kNone,
                   .allows_eviction = config.cluster_slot_migration_allow_eviction};
   for (ShardHost* host : node_->shards().hosts()) {
     const ShardHost::MemoryUse& use = host->memory();

@@ -4,6 +4,7 @@
 
 #include <span>
 #include <string>
+#include <utility>
 
 #include "absl/status/statusor.h"
 #include "node/search/graph_source.h"
@@ -16,7 +17,7 @@ class GraphFiles final : public GraphSource {
   // Returns the next piece, which is empty at the end.
   using Producer = absl::FunctionRef<absl::StatusOr<std::string>()>;
 
-  explicit GraphFiles(const std::string& data_dir) : folder_(storage::JoinPath(data_dir, "search-graphs")) {}
+  explicit GraphFiles(std::string folder) : folder_(std::move(folder)) {}
 
   absl::Status Read(const GraphName& name, Consumer consume) override;
   // Replaces the file of a graph. After an error, such as a nearly full disk, the previous file remains.

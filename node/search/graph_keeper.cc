@@ -8,14 +8,16 @@
 #include "absl/strings/escaping.h"
 #include "glog/logging.h"
 #include "node/config/check.h"
+#include "node/config/start.h"
 #include "node/runtime/loops.h"
+#include "storage/folder/ownership.h"
 
 namespace skein::node {
 
 GraphKeeper::GraphKeeper(const Loops* loops, SearchWorkers* workers)
     : loops_(*loops),
       workers_(*workers),
-      files_(loops->config()->home.empty() ? loops->config()->dir : loops->config()->home) {}
+      files_(storage::DataFilePath(DataSetOptionsOf(*loops->config()), "search-graphs")) {}
 
 void GraphKeeper::Open(const IndexSetPtr& indexes, PrimaryGraphsFactory primary) {
   primary_ = std::move(primary);

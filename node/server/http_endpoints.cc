@@ -7,8 +7,10 @@
 #include "absl/strings/str_cat.h"
 #include "bus/timeline/query.h"
 #include "bus/timeline/service.h"
+#include "node/config/start.h"
 #include "node/net/listen_socket.h"
 #include "node/server/console_access.h"
+#include "storage/folder/ownership.h"
 
 namespace skein::node {
 namespace {
@@ -36,7 +38,7 @@ HttpSources MakeHttpSources(const ReplicationHost* node, const LoopGroup* loops,
   sources.has_cluster_info = [node] { return node->bus() != nullptr && !node->starting() && !node->loading().loading; };
   sources.serve = [loops](int fd) { ServeHttpQuery(loops->at(0), fd, /*internal=*/true); };
   sources.serve_client = [loops](int fd) { ServeHttpQuery(loops->at(0), fd, /*internal=*/false); };
-  sources.history_path = absl::StrCat(node->config()->dir, "/console.history");
+  sources.history_path = storage::DataFilePath(DataSetOptionsOf(*node->config()), "console.history");
   sources.console.databases = [node] { return UsableDatabases(*node->config()); };
   sources.console.cluster = [status] { return status->ShownCluster(); };
   sources.console.inquire = [status](const std::string& id, bool details, StatusReporter::Done done) {

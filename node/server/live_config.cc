@@ -9,12 +9,14 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/config/check.h"
+#include "node/config/default_maxmemory.h"
 #include "node/config/directives.h"
 #include "node/config/peer_certificates.h"
 #include "node/config/secret_warnings.h"
 #include "node/config/start.h"
 #include "node/config/text.h"
 #include "node/net/descriptor_budget.h"
+#include "storage/folder/layout.h"
 
 namespace skein::node {
 namespace {
@@ -87,6 +89,21 @@ void LogNewAddresses(const Config& before, const Config& next) {
          "restarts";
 }
 
+std::shared_ptr<storage::SnapshotClaim> SnapshotClaimOf(const Config& config) {
+  return storage::SnapshotClaim::Of(storage::RealFileSystem(), PathOf(config, config.dbfilename));
+}
+
+// Caches may share a file name that they do not use. The first one that saves takes the claim, and keeps it.
+bool UsesSnapshot(const Config& config) {
+  return config.appendonly || !EffectiveSave(config).empty() ||
+         storage::RealFileSystem()->Exists(PathOf(config, config.dbfilename)).value_or(true);
+}
+
+bool ChangesSnapshotUse(const Config& before, const Config& next) {
+  return next.dir != before.dir || next.dbfilename != before.dbfilename || (next.appendonly && !before.appendonly) ||
+         (EffectiveSave(before).empty() && !EffectiveSave(next).empty());
+}
+
 std::string PublicKeyOf(const bus::MemberKeyPtr& key) { return key != nullptr ? key->public_key() : ""; }
 
 }  // namespace
@@ -130,6 +147,31 @@ void LiveConfig::Publish(const ConfigPtr& next) {
   hooks_.changed(*before, *next);
 }
 
+absl::Status LiveConfig::ClaimFiles() {
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  const ConfigPtr now = config();
+  // Another dbfilename would not help a server whose AOF is in use too.
+  if (now->appendonly) {
+    if (absl::Status status = storage::CheckLock(DataSetOptionsOf(*now)); !status.ok()) return status;
+  }
+  snapshot_ = SnapshotClaimOf(*now);
+  return UsesSnapshot(*now) ? snapshot_->Take() : absl::OkStatus();
+}
+
+void LiveConfig::ReleaseFiles() {
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  snapshot_.reset();
+}
+
+void LiveConfig::OnContainerMemory(uint64_t limit) {
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  if (limit == config()->container_memory) return;
+  auto next = std::make_shared<Config>(*config());
+  SetContainerMemory(limit, next.get());
+  LOG_IF(WARNING, next->maxmemory_derived()) << DescribeDefaultMaxmemory(*next);
+  Publish(std::move(next));
+}
+
 void LiveConfig::SetLoadedLayout(DataShape layout) {
   const storage::MutexLock one_at_a_time(&change_mutex_);
   const ConfigPtr now = config();
@@ -171,6 +213,11 @@ absl::StatusOr<LiveConfig::Prepared> LiveConfig::Prepare(const ConfigPairs& pair
   if (absl::Status status = CheckAgainstWaiting(change); !status.ok()) return status;
   if (absl::Status status = CheckMaxClients(pairs, *change.base, *change.next, *bus_); !status.ok()) return status;
   if (absl::Status status = ReadCredentials(&change); !status.ok()) return status;
+  change.snapshot = SnapshotClaimOf(*change.next);
+  if (ChangesSnapshotUse(*change.base, *change.next) && UsesSnapshot(*change.next)) {
+    const absl::Status claimed = change.snapshot->Take();
+    if (!claimed.ok()) return SetFailed(pairs.back().first, TextOf(claimed));
+  }
   // This comes last, because it is the only step that Abandon must undo.
   if (absl::Status status = BindSockets(&change); !status.ok()) return status;
   return change;
@@ -232,6 +279,7 @@ void LiveConfig::Apply(const Prepared& change) {
   if (SetsDirective(change.pairs, "requirepass")) hooks_.password_set(next->requirepass);
   if (change.moves_sockets) endpoints_->FinishMove();
   Publish(next);
+  snapshot_ = SnapshotClaimOf(*next);
   if (change.moves_sockets) {
     hooks_.rebound();
     LogNewAddresses(*before, *next);
@@ -320,6 +368,7 @@ void LiveConfig::SetAndSwitchAof(const ConfigPairs& pairs, const Done& done) {
   const auto ended = [this](const absl::Status& status) {
     if (!status.ok()) return OnAofFailed(status);
     LOG(INFO) << "appendonly is yes: the AOF is now active";
+    storage::RecordAofOwner(DataSetOptionsOf(*config()));
     hooks_.aof_active();
     LOG(WARNING) << "run CONFIG REWRITE to save this setting. A restart with appendonly no would disable the AOF again";
   };

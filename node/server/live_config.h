@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -24,6 +25,7 @@
 #include "node/server/bus_handle.h"
 #include "storage/base/mutex.h"
 #include "storage/data_set.h"
+#include "storage/folder/ownership.h"
 
 namespace skein::node {
 
@@ -53,6 +55,13 @@ class LiveConfig final : public ConfigControl {
   absl::Status ReloadCertificates();
   const NodeCredentials& credentials() const { return credentials_; }
 
+  // Claims the RDB file at startup, before any data is read.
+  absl::Status ClaimFiles();
+  // Call it after the last save, so that the next process need not wait until this one has freed its memory.
+  void ReleaseFiles();
+  // Adjusts the default of maxmemory to a new limit of the container. Call it on a loop.
+  void OnContainerMemory(uint64_t limit);
+
   // Records the layout of the data that was loaded at startup. Always calls Hooks::changed, so that directives that
   // were set during the load reach the new data set.
   void SetLoadedLayout(DataShape layout);
@@ -72,6 +81,7 @@ class LiveConfig final : public ConfigControl {
     ConfigPtr base, next;  // the configuration that it was checked against, and the result
     std::optional<bus::TlsContextPtr> tls;
     std::optional<bus::SecretsPtr> secrets;
+    std::shared_ptr<storage::SnapshotClaim> snapshot;
     bool switches_aof = false;
     bool moves_sockets = false;
   };
@@ -104,6 +114,7 @@ class LiveConfig final : public ConfigControl {
   const Hooks hooks_;
   storage::Mutex change_mutex_;  // held from reading the configuration until the next one is published
   std::list<Prepared> waiting_ ABSL_GUARDED_BY(change_mutex_);
+  std::shared_ptr<storage::SnapshotClaim> snapshot_ ABSL_GUARDED_BY(change_mutex_);
   NodeCredentials credentials_;
 };
 

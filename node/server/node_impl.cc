@@ -37,8 +37,12 @@ NodeImpl::NodeImpl(NodeOptions options)
       migrations_(std::make_unique<MigrationControl>(this)),
       catalog_(std::make_unique<CatalogService>(MakeCatalogParts())) {
   shared_.client_memory.Configure(ClientMemoryLimit(*options_.config));
-  if (!options_.open_data)
-    options_.open_data = [](const storage::DataSetOptions& o) { return storage::DataSet::Open(o); };
+  if (!options_.open_data) {
+    options_.open_data = [this](const storage::DataSetOptions& o) -> absl::StatusOr<std::unique_ptr<storage::DataSet>> {
+      if (absl::Status status = settings_.ClaimFiles(); !status.ok()) return status;
+      return storage::DataSet::Open(o);
+    };
+  }
   if (!options_.start_bus) {
     options_.start_bus = [](const bus::BusOptions& o, bus::BusCallbacks c) { return bus::Bus::Start(o, std::move(c)); };
   }

@@ -23,6 +23,7 @@
 #include "node/config/alone.h"
 #include "node/config/check.h"
 #include "node/config/command_line.h"
+#include "node/config/default_maxmemory.h"
 #include "node/config/load.h"
 #include "node/config/peer_certificates.h"
 #include "node/config/secret_warnings.h"
@@ -39,6 +40,7 @@
 #include "node/service/pid_file.h"
 #include "node/service/supervisor.h"
 #include "node/util/allocator.h"
+#include "node/util/available_memory.h"
 #include "node/util/poll_or_pause.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/memory_threads.h"
@@ -81,8 +83,16 @@ std::vector<std::string> StartupWarnings(const Config& config) {
     for (std::string& warning : PeerCertificateWarnings(config, *tls)) warnings.push_back(std::move(warning));
   }
   for (std::string& warning : SecretWarnings(config)) warnings.push_back(std::move(warning));
+  if (config.maxmemory_derived()) warnings.push_back(DescribeDefaultMaxmemory(config));
   if (AloneWithoutSlots(config)) warnings.push_back(kAlone);
   return warnings;
+}
+
+// A container can be resized while it runs.
+void FollowContainerMemory(NodeImpl& node) {
+  const uint64_t limit = ContainerMemory();
+  if (limit == node.config()->container_memory) return;
+  node.loops().Post(0, [&node, limit] { node.settings().OnContainerMemory(limit); });
 }
 
 // What ended a wait: a signal, a SHUTDOWN command, or neither.
@@ -157,6 +167,7 @@ int RunNodeProgram(int argc, char** argv) {
     return RefuseStart(loaded.status());
   }
   Config config = *std::move(loaded);
+  SetContainerMemory(ContainerMemory(), &config);
   if (mode == LoadMode::kCheckConfig) {
     storage::StartAllocatorThread().IgnoreError();  // the check works without it
     ConfigureLog(config);
@@ -250,6 +261,7 @@ int RunNodeProgram(int argc, char** argv) {
 
   ServeUntilShutdown(**node, signals, early_stop, [&] {
     update_oom_score();
+    FollowContainerMemory(**node);
     huge_pages.Update(*(*node)->config());
     certificates.Check(*(*node)->config(), [&] { return (*node)->settings().ReloadCertificates(); });
   });

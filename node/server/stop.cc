@@ -49,6 +49,7 @@ absl::Status NodeImpl::Stop() {
   }
   shared_.search.Stop();
   absl::Status status = final_save_.RepeatIfOutdated();
+  settings_.ReleaseFiles();
   // Logs drain and sync, writers end.
   if (data_.get() != nullptr) {
     const absl::Status closed = data().CloseForShutdown();

@@ -50,6 +50,11 @@ size_t SystemMemory() {
   return bytes;
 }
 
+size_t ContainerMemory() {
+  const size_t limit = SystemMemory();
+  return limit < PhysicalMemory() ? limit : 0;
+}
+
 size_t AvailableMemory(const std::string& root) {
   size_t available = ReadKilobyteField(root + "/proc/meminfo", "MemAvailable:").value_or(PhysicalMemory());
   if (const size_t limit = CgroupMemoryLimit(root); limit != SIZE_MAX) {

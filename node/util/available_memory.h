@@ -13,6 +13,8 @@ size_t AvailableMemory(const std::string& root = "");
 
 // The machine's memory, or the limit of the cgroup or an ancestor if that is lower. Up to a second old. Any thread.
 size_t SystemMemory();
+// The same if the limit is that of a cgroup; otherwise 0.
+size_t ContainerMemory();
 
 }  // namespace skein::node
 

@@ -6,6 +6,7 @@
 #include "storage/base/file.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/manifest.h"
+#include "storage/folder/ownership.h"
 
 namespace skein::storage {
 namespace {
@@ -74,7 +75,7 @@ absl::StatusOr<bool> LinkDataFiles(const DataSetOptions& options, const std::str
 
 absl::StatusOr<std::string> KeepFilesBeforeSync(const DataSetOptions& options) {
   FileSystem* const fs = FileSystemOf(options);
-  const std::string kept = JoinPath(options.dir, kBeforeSyncName);
+  const std::string kept = DataFilePath(options, kBeforeSyncName);
   const std::string staging = kept + ".tmp";
   const absl::StatusOr<bool> any = LinkDataFiles(options, staging);
   if (!any.value_or(false)) {

@@ -9,6 +9,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "glog/logging.h"
+#include "storage/folder/layout.h"
+#include "storage/folder/ownership.h"
 
 namespace skein::storage {
 namespace {
@@ -66,15 +68,16 @@ absl::Status RemoveCopyId(FileSystem* fs, const std::string& append_dir) {
   return removed.ok() ? fs->SyncDir(append_dir) : removed;
 }
 
-bool IsMarkedInMemory(FileSystem* fs, const std::string& dir) {
-  return fs->Exists(JoinPath(dir, kInMemoryMarkName)).value_or(false);
+bool IsMarkedInMemory(const DataSetOptions& options) {
+  return FileSystemOf(options)->Exists(NodeFilePath(options, kInMemoryMarkName)).value_or(false);
 }
 
-absl::Status MarkInMemory(FileSystem* fs, const std::string& dir, bool in_memory) {
-  if (IsMarkedInMemory(fs, dir) == in_memory) return absl::OkStatus();
-  const std::string path = JoinPath(dir, kInMemoryMarkName);
+absl::Status MarkInMemory(const DataSetOptions& options, bool in_memory) {
+  if (IsMarkedInMemory(options) == in_memory) return absl::OkStatus();
+  FileSystem* const fs = FileSystemOf(options);
+  const std::string path = NodeFilePath(options, kInMemoryMarkName);
   const absl::Status changed = in_memory ? fs->Open(path, FileSystem::Mode::kReplace).status() : fs->RemoveFile(path);
-  return changed.ok() ? fs->SyncDir(dir) : changed;
+  return changed.ok() ? fs->SyncDir(options.dir) : changed;
 }
 
 }  // namespace skein::storage

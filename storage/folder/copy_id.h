@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "storage/base/file.h"
+#include "storage/folder/options.h"
 
 namespace skein::storage {
 
@@ -24,10 +25,10 @@ absl::Status RemoveCopyId(FileSystem* fs, const std::string& append_dir);
 // Never 0.
 uint64_t RandomCopyId();
 
-// The file `copy-in-memory` in `dir` says that the ID is missing on purpose, because the copy ends with its process.
-bool IsMarkedInMemory(FileSystem* fs, const std::string& dir);
+// The file `copy-in-memory` says that the ID is missing on purpose, because the copy ends with its process.
+bool IsMarkedInMemory(const DataSetOptions& options);
 // Durably creates or removes the file `copy-in-memory`.
-absl::Status MarkInMemory(FileSystem* fs, const std::string& dir, bool in_memory);
+absl::Status MarkInMemory(const DataSetOptions& options, bool in_memory);
 
 }  // namespace skein::storage
 

@@ -4,6 +4,7 @@
 #include "storage/base/kill_point.h"
 #include "storage/base/runbook.h"
 #include "storage/folder/flip.h"
+#include "storage/folder/ownership.h"
 
 namespace skein::storage {
 namespace {
@@ -146,6 +147,9 @@ uint64_t SizeOfListed(FileSystem* fs, const std::string& dir, const Manifest& ma
 absl::Status CheckFree(const DataSetOptions& options, Runbook page) {
   if (absl::Status status = CheckPlace(options); !status.ok()) return status;
   FileSystem* const fs = FileSystemOf(options);
+  // A running server without an AOF may not have saved its data yet.
+  absl::Status unclaimed = SnapshotClaim::CheckFree(fs, JoinPath(options.dir, options.save.rdb_name));
+  if (!unclaimed.ok()) return unclaimed;
   std::string held = AppendDir(options);
   absl::StatusOr<std::vector<std::string>> names = fs->List(held);
   if (absl::IsNotFound(names.status()) || (names.ok() && names->empty())) {

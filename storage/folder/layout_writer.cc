@@ -9,6 +9,7 @@
 #include "glog/logging.h"
 #include "storage/base/kill_point.h"
 #include "storage/folder/layout.h"
+#include "storage/folder/ownership.h"
 #include "storage/folder/recovery.h"
 #include "storage/log/base_head.h"
 #include "storage/rdb/encoder.h"
@@ -162,6 +163,7 @@ absl::StatusOr<Manifest> WriteLayout(FileSystem* fs, const std::string& dir,
 absl::StatusOr<uint64_t> WritePlainRdb(FileSystem* fs, const std::string& path,
                                        const std::vector<std::unique_ptr<Shard>>& shards,
                                        const LayoutWriterOptions& options) {
+  if (absl::Status status = SnapshotClaim::CheckFree(fs, path); !status.ok()) return status;
   const std::string aside = path + ".tmp";
   absl::StatusOr<std::unique_ptr<File>> file = fs->Open(aside, FileSystem::Mode::kReplace);
   if (!file.ok()) return file.status();

@@ -48,7 +48,8 @@ struct Verdict {
 // compared by time: it is newer if it was saved after the log was disabled, or after the log's last record.
 Verdict Judge(const FoundLog& log, const DumpHead& dump);
 
-// The same for an AOF of Redis or Valkey that was last changed at `modified` (0: unknown).
+// Whether the RDB file was saved after an AOF of Redis or Valkey was last changed at `modified` (0: unknown). This is
+// only a hint, because copying changes file times.
 bool NewerThanRedisLog(UnixMillis modified, const DumpHead& dump);
 
 }  // namespace skein::storage

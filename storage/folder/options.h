@@ -60,6 +60,7 @@ struct SaveOptions {
 struct DataSetOptions {
   std::string dir;                             // --dir
   std::string append_dir = "appendonlydir";    // --appenddirname, inside dir
+  std::string node_file = "nodes.conf";        // --cluster-config-file; see NodeFilePath
   bool append_only = false;                    // --appendonly
   AppendFsync fsync = AppendFsync::kEverySec;  // --appendfsync
   bool load_truncated = true;                  // --aof-load-truncated: cut torn tails; else they are refused

@@ -15,6 +15,7 @@
 #include "storage/folder/unit_recovery.h"
 #include "storage/import/aof_runner.h"
 #include "storage/import/redis_manifest.h"
+#include "storage/import/same_data.h"
 #include "storage/import/shard_loaders.h"
 #include "storage/keyspace/entry.h"
 #include "storage/rdb/decoder.h"
@@ -239,6 +240,17 @@ UnixMillis LastChange(const DataSetOptions& options, const ImportSource& source)
   return latest;
 }
 
+absl::Status MayBeLeftover(const DataSetOptions& options, const ImportSource& log) {
+  const std::string& dump = options.save.rdb_name;
+  const std::string why =
+      options.append_only
+          ? "differs from " + dump + ", which seems to be newer; move away the one that Redis was not using"
+          : "Redis would not load this AOF with appendonly no, and " + dump +
+                (log.older.empty() ? " is missing" : " has other data") +
+                "; set appendonly yes if Redis was using the AOF, and otherwise move the AOF away";
+  return absl::FailedPreconditionError(JoinPath(options.dir, log.name) + ": " + why + SeeRunbook("from-redis"));
+}
+
 }  // namespace
 
 absl::StatusOr<std::optional<ImportSource>> FindImport(const DataSetOptions& options) {
@@ -254,14 +266,17 @@ absl::StatusOr<std::optional<ImportSource>> FindImport(const DataSetOptions& opt
   const std::string path = JoinPath(options.dir, name);
   const absl::StatusOr<bool> there = name.empty() ? false : IsFile(FileSystemOf(options), path);
   if (!there.ok()) return there.status();
+  if (log->has_value()) (*log)->doubtful = !options.append_only;
   if (!*there) return log;
   ImportSource dump{ImportSource::Kind::kRdb, name, path};
   if (!log->has_value()) return None(std::move(dump));
   const absl::StatusOr<std::optional<DumpHead>> head = FindDump(options);
-  if (head.ok() && head->has_value() && NewerThanRedisLog(LastChange(options, **log), **head)) {
+  const bool dump_seems_newer = head.ok() && head->has_value() && NewerThanRedisLog(LastChange(options, **log), **head);
+  if (dump_seems_newer && !options.append_only) {
     dump.older.push_back((*log)->name);
     return None(std::move(dump));
   }
+  (*log)->doubtful |= dump_seems_newer;
   (*log)->older.push_back(name);
   return log;
 }
@@ -323,6 +338,7 @@ absl::StatusOr<ImportReport> ReadImport(const DataSetOptions& options, const Imp
       return ReadRdbFile(options, source.path, WallClock(), shards);
   }
   if (!status.ok()) return status;
+  if (source.doubtful && !DumpHoldsTheSame(options, shards)) return MayBeLeftover(options, source);
   return report;
 }
 
@@ -360,10 +376,7 @@ absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::un
 }  // namespace
 
 absl::Status Convert(const DataSetOptions& options, const ImportSource& source) {
-  LOG(WARNING) << source.path << ": is the newest data in this directory: importing it";
-  for (const std::string& name : source.older) {
-    LOG(WARNING) << JoinPath(options.dir, name) << ": is older than " << source.path << ", and is not read";
-  }
+  LOG(WARNING) << source.path << ": importing it";
   const std::vector<std::unique_ptr<Shard>> shards = ScratchShards(options, options.shards);
   const absl::StatusOr<ImportReport> report = ReadImport(options, source, shards);
   if (!report.ok()) return report.status();

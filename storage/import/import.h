@@ -30,9 +30,12 @@ struct ImportSource {
   std::string path;  // of the file that says what there is: the manifest, or the file itself
   // In options.dir: what is older than that, and is moved aside as well.
   std::vector<std::string> older = {};
+  // An AOF that may be a leftover. ReadImport refuses it unless the RDB file has the same data.
+  bool doubtful = false;
 };
 
-// The newest of what there is to convert; nothing if there is a data set of Skein's, or nothing at all.
+// What there is to convert; nothing if there is a data set of Skein's, or nothing at all. The result has the data that
+// Redis would load with this appendonly setting. File times only decide whether the other file is compared.
 absl::StatusOr<std::optional<ImportSource>> FindImport(const DataSetOptions& options);
 
 // What the RDB file says of itself; nothing if there is none. Errors as of ReadDumpHead.

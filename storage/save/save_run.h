@@ -23,6 +23,7 @@
 #include "storage/base/file.h"
 #include "storage/folder/dump_head.h"
 #include "storage/folder/options.h"
+#include "storage/folder/ownership.h"
 #include "storage/log/record.h"
 #include "storage/log/unit.h"
 #include "storage/rdb/encoder.h"
@@ -228,7 +229,8 @@ class SaveRun {
   const bool elsewhere_ = plan_.into != nullptr;
   SavePace pace_;
   std::vector<Part> parts_;
-  std::vector<size_t> part_of_;  // by shard
+  std::vector<size_t> part_of_;               // by shard
+  std::shared_ptr<SnapshotClaim> rdb_claim_;  // outlasts a change of dir or dbfilename
   std::unique_ptr<Output> rdb_output_;
   std::optional<UnitGate::Closure> no_units_;  // until all snapshots of an RDB have begun
   size_t waiting_ = 0;                         // parts whose snapshot has not yet said that it has begun

@@ -19,25 +19,43 @@
 namespace skein::storage {
 namespace {
 
-constexpr std::string_view kTempHead = "temp-", kTempTail = ".rdb";
+constexpr std::string_view kTempHead = "temp-", kTempTail = ".tmp";
 
-std::string TempName() { return std::string(kTempHead) + std::to_string(getpid()) + std::string(kTempTail); }
+// The claim of the RDB file also covers this name. A process ID would not be unique among containers.
+std::string TempName(const std::string& rdb_name) { return std::string(kTempHead) + rdb_name + std::string(kTempTail); }
+
+// What stands between kTempHead and `tail`; empty if the name has another form.
+std::string MiddleOfTempName(const std::string& name, std::string_view tail) {
+  const size_t frame = kTempHead.size() + tail.size();
+  if (name.size() <= frame || !name.starts_with(kTempHead) || !name.ends_with(tail)) return "";
+  return name.substr(kTempHead.size(), name.size() - frame);
+}
+
+// Whether this is temp-PID.rdb, as Redis and releases before 0.6.0 name the file, and no other process has that ID.
+bool IsOfEndedProcess(const std::string& name) {
+  const std::string digits = MiddleOfTempName(name, ".rdb");
+  if (digits.empty() || digits.size() > 9 || digits.find_first_not_of("0123456789") != std::string::npos) return false;
+  const auto pid = static_cast<pid_t>(std::stol(digits));
+  return pid == getpid() || (kill(pid, 0) != 0 && errno == ESRCH);
+}
 
 }  // namespace
 
 absl::Status SaveRun::BeginRdb() {
-  rdb_output_ =
-      std::make_unique<Output>(env_.fs, JoinPath(RdbDir(), TempName()), plan_.options.incremental_sync, &pace_,
-                               RdbEncoderOptions{.valkey = plan_.options.valkey,
-                                                 .compress = plan_.options.compress,
-                                                 .checksum = plan_.options.checksum,
-                                                 .active_times = plan_.options.valkey,
-                                                 .short_backlen = plan_.options.short_backlen,
-                                                 .database_numbers = plan_.database_numbers});
+  const std::string temp_path = JoinPath(RdbDir(), TempName(plan_.options.rdb_name));
+  rdb_output_ = std::make_unique<Output>(env_.fs, temp_path, plan_.options.incremental_sync, &pace_,
+                                         RdbEncoderOptions{.valkey = plan_.options.valkey,
+                                                           .compress = plan_.options.compress,
+                                                           .checksum = plan_.options.checksum,
+                                                           .active_times = plan_.options.valkey,
+                                                           .short_backlen = plan_.options.short_backlen,
+                                                           .database_numbers = plan_.database_numbers});
   if (elsewhere_) {
     rdb_output_->file.Use(std::move(plan_.into));
-  } else if (absl::Status status = rdb_output_->file.Open(); !status.ok()) {
-    return status;
+  } else {
+    rdb_claim_ = SnapshotClaim::Of(env_.fs, JoinPath(RdbDir(), plan_.options.rdb_name));
+    if (absl::Status status = rdb_claim_->Take(); !status.ok()) return status;
+    if (absl::Status status = rdb_output_->file.Open(); !status.ok()) return status;
   }
   KillPoint("rdb.made");
   constexpr std::chrono::milliseconds kRetry(10);
@@ -126,17 +144,11 @@ void RemoveLeftovers(FileSystem* fs, const std::string& dir) {
   const absl::StatusOr<std::vector<std::string>> names = fs->List(dir);
   if (!names.ok()) return;
   for (const std::string& name : *names) {
-    if (name.size() <= kTempHead.size() + kTempTail.size() || !name.starts_with(kTempHead) ||
-        !name.ends_with(kTempTail)) {
-      continue;
-    }
-    const std::string digits = name.substr(kTempHead.size(), name.size() - kTempHead.size() - kTempTail.size());
-    if (digits.size() > 9 || !std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '9'; })) {
-      continue;
-    }
-    // One that another process in this folder is writing now is left to it.
-    const pid_t pid = static_cast<pid_t>(std::stol(digits));
-    if (pid != getpid() && !(kill(pid, 0) != 0 && errno == ESRCH)) continue;
+    // A file that another process in this directory may be writing is left to it.
+    const std::string rdb_name = MiddleOfTempName(name, kTempTail);
+    const bool ours = !rdb_name.empty() && std::ranges::count(*names, rdb_name + ".lock") != 0;
+    const std::shared_ptr<SnapshotClaim> claim = ours ? SnapshotClaim::Of(fs, JoinPath(dir, rdb_name)) : nullptr;
+    if (claim != nullptr ? !claim->Take().ok() : !IsOfEndedProcess(name)) continue;
     const absl::Status status = fs->RemoveFile(JoinPath(dir, name));
     if (status.ok()) {
       LOG(INFO) << "removed " << JoinPath(dir, name) << ", left by an interrupted save";

@@ -131,7 +131,8 @@ std::string Diagnose(const Figures& figures, const Config& config) {
   if (config.maxmemory != 0 && data > config.maxmemory / 10 * 9) {
     found +=
         fmt::format("* Limit: {} of the {} bytes of maxmemory are used; above the limit, {}.\n", data, config.maxmemory,
-                    config.maxmemory_policy == "noeviction" ? "writes are refused" : "keys are evicted");
+                    config.eviction_rule().first == storage::EvictionRule::First::kNone ? "writes are refused"
+                                                                                        : "keys are evicted");
   }
   return found.empty() ? "No memory problem was found." : "Found:\n\n" + found;
 }

@@ -19,7 +19,7 @@ bool CopyIdWasDeleted(const storage::DataSetOptions& options) {
   storage::FileSystem* const fs = storage::FileSystemOf(options);
   const std::string dir = storage::AppendDir(options);
   return fs->Exists(storage::JoinPath(dir, std::string(storage::kManifestName))).value_or(false) &&
-         absl::IsNotFound(storage::ReadCopyId(fs, dir).status()) && !storage::IsMarkedInMemory(fs, options.dir);
+         absl::IsNotFound(storage::ReadCopyId(fs, dir).status()) && !storage::IsMarkedInMemory(options);
 }
 
 bool SetDamagedCopyAside(const storage::DataSetOptions& options, const absl::Status& damage) {

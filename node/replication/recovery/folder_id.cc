@@ -16,7 +16,7 @@ constexpr int64_t kLoadAgainMs = 1000;
 absl::StatusOr<uint64_t> StoreIdOnDisk(const storage::DataSetOptions& options, uint64_t id) {
   storage::FileSystem* const fs = storage::FileSystemOf(options);
   absl::Status status = storage::WriteCopyId(fs, storage::AppendDir(options), id);
-  if (status.ok()) status = storage::MarkInMemory(fs, options.dir, false);
+  if (status.ok()) status = storage::MarkInMemory(options, false);
   if (!status.ok()) return status;
   return id;
 }
@@ -29,7 +29,7 @@ absl::StatusOr<uint64_t> ReadOrCreateId(const storage::DataSetOptions& options) 
 // The mark comes first, because a voter whose ID is missing without it counts as restored.
 absl::StatusOr<uint64_t> TakeIdOffDisk(const storage::DataSetOptions& options, uint64_t id) {
   storage::FileSystem* const fs = storage::FileSystemOf(options);
-  absl::Status status = storage::MarkInMemory(fs, options.dir, true);
+  absl::Status status = storage::MarkInMemory(options, true);
   if (status.ok()) status = storage::RemoveCopyId(fs, storage::AppendDir(options));
   if (!status.ok()) return status;
   return id != 0 ? id : storage::RandomCopyId();

@@ -37,13 +37,13 @@ TEST_F(FolderIdTest, KeepsItsValueAndSurvivesOnlyOnDisk) {
   Settle();
   EXPECT_TRUE(id_.only_in_memory());
   EXPECT_EQ(Stored(), 0u);
-  EXPECT_TRUE(storage::IsMarkedInMemory(fs_, options_.dir));
+  EXPECT_TRUE(storage::IsMarkedInMemory(options_));
   id_.MoveToDisk(options_);
   Settle();
   EXPECT_FALSE(id_.in_memory());
   EXPECT_EQ(id_.get(), first);
   EXPECT_EQ(Stored(), first);
-  EXPECT_FALSE(storage::IsMarkedInMemory(fs_, options_.dir));
+  EXPECT_FALSE(storage::IsMarkedInMemory(options_));
 }
 
 TEST_F(FolderIdTest, IsNotInMemoryWhileTheFileCannotBeRemoved) {

@@ -13,11 +13,11 @@ namespace skein::node {
 bool MemoryCopy::Load(const storage::DataSetOptions& options, bool quorum) {
   storage::FileSystem* const fs = storage::FileSystemOf(options);
   const WriteCommit setting = node_->config()->write_commit;
-  const bool stays = quorum && setting != WriteCommit::kQuorum && storage::IsMarkedInMemory(fs, options.dir);
+  const bool stays = quorum && setting != WriteCommit::kQuorum && storage::IsMarkedInMemory(options);
   const bool wanted = stays || setting == WriteCommit::kQuorumMemory;
   // A copy that stopped as one on disk has all that it confirmed, and may be the last. Tend moves it.
   if (!wanted || (node_->data().logged() && storage::ReadCopyId(fs, storage::AppendDir(options)).ok())) {
-    const absl::Status unmarked = storage::MarkInMemory(fs, options.dir, false);
+    const absl::Status unmarked = storage::MarkInMemory(options, false);
     LOG_IF(WARNING, !unmarked.ok()) << unmarked.message();
     return false;
   }

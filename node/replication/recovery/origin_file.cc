@@ -9,6 +9,7 @@
 #include "glog/logging.h"
 #include "node/util/clock.h"
 #include "storage/folder/layout.h"
+#include "storage/folder/ownership.h"
 
 namespace skein::node {
 namespace {
@@ -62,7 +63,7 @@ std::vector<DataOrigin> DecodeOrigins(std::string_view text, const std::vector<s
 std::vector<DataOrigin> OriginFile::Load(const storage::DataSetOptions& options,
                                          const std::vector<std::vector<storage::Reign>>& histories) {
   fs_ = storage::FileSystemOf(options);
-  path_ = storage::JoinPath(options.dir, "data-origin");
+  path_ = storage::NodeFilePath(options, "data-origin");
   const absl::StatusOr<std::string> text = fs_->ReadFile(path_, kMaxOriginFileSize);
   LOG_IF(WARNING, !text.ok() && !absl::IsNotFound(text.status()))
       << text.status().message() << "; as a replica, this node cannot be elected until it has reached its primary";

@@ -10,6 +10,7 @@
 #include "fmt/format.h"
 #include "glog/logging.h"
 #include "storage/folder/layout.h"
+#include "storage/folder/ownership.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -35,7 +36,7 @@ storage::Lsn DecodeOffsetEntry(uint64_t folder, std::string_view file, size_t sh
 void SyncedOffsets::Load(const storage::DataSetOptions& options, uint64_t folder,
                          const std::vector<storage::Lsn>& durable) {
   fs_ = storage::FileSystemOf(options);
-  path_ = storage::JoinPath(options.dir, "synced-offsets");
+  path_ = storage::NodeFilePath(options, "synced-offsets");
   if (folder == 0) return;
   const std::string file = fs_->ReadFile(path_, kMaxLogs * kOffsetEntryBytes).value_or("");
   std::vector<storage::Lsn> offsets = durable;

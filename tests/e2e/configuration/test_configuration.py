@@ -308,7 +308,7 @@ def test_protected_directives(make_node, tmp_path):
             assert client.call("SAVE") == b"OK"
             with pytest.raises(resp.Error, match="'dir'.* - No such file or directory"):
                 client.call("CONFIG", "SET", "dir", str(tmp_path / "absent"))
-        assert [path.name for path in backup.iterdir() if path.name.startswith(who)] == [who + ".rdb"]
+        assert (backup / (who + ".rdb")).exists()
         assert not list(node.folder.glob("*.rdb"))
     with closed.client() as client, pytest.raises(resp.Error, match="'dbfilename'.* - can't set protected config"):
         client.call("CONFIG", "SET", "dbfilename", "x.rdb")

@@ -1,6 +1,7 @@
 """A folder that redis-server filled and left, stopped or killed: Skein starts on it and has every key with its time."""
 
 import os
+import pathlib
 import shutil
 import subprocess
 
@@ -8,7 +9,8 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import harness, runbooks, typed_keys
+from support.quorum import MakeNode
 from support.redis_folders import Peer
 from support.waits import poll_until
 
@@ -180,28 +182,71 @@ def test_what_another_server_has_taken_is_within_our_limits(tmp_path):
         node.clean_up()
 
 
+def leave_both(folder: pathlib.Path, older: str, newest: str, times: bool) -> None:
+    """Runs Redis with each kind of file in turn. Without `times`, the file times are those of a copy."""
+    for name in (older, newest):
+        with Peer(folder, "--appendonly", "yes" if name == "appendonlydir" else "no") as peer:
+            peer.call("SET", "what", name)
+            if name == "dump.rdb":
+                peer.call("SAVE")
+    # The time of an RDB file is told in seconds.
+    changed = (folder / newest).stat().st_mtime + (-60 if times else 60)
+    for path in [folder / older, *(folder / older).glob("*")]:
+        os.utime(path, (changed, changed))
+
+
+def refusal_of(node: harness.Node) -> str:
+    check = harness.run([*node.command(), "--check-config"], check=False)
+    assert check.returncode == node.launch().wait() == 2
+    message = harness.messages(check.stdout)[-1]
+    assert message in node.log_text() and runbooks.Page("from-redis").quotes(message)
+    return message
+
+
 @skein_only
-def test_the_newest_of_what_redis_left_is_taken_in(tmp_path):
-    """An append-only folder from before the server ran without it, or an RDB file from before it ran with it."""
-    for newest, older in (("dump.rdb", "appendonlydir"), ("appendonlydir", "dump.rdb")):
-        for appendonly in ("yes", "no"):
-            folder = tmp_path / newest / appendonly
-            for name in (older, newest):
-                with Peer(folder, "--appendonly", "yes" if name == "appendonlydir" else "no") as peer:
-                    with peer.client() as client:
-                        client.call("SET", "what", name)
-                        if name == "dump.rdb":
-                            client.call("SAVE")
-            # The time of an RDB file is told in seconds.
-            now = (folder / newest).stat().st_mtime
-            for path in [folder / older, *(folder / older).glob("*")]:
-                os.utime(path, (now - 60, now - 60))
-            node = harness.Node(folder, cluster_enabled="no", appendonly=appendonly)
-            try:
-                for _ in range(2):
-                    node.start()
-                    assert node.call("GET", "what") == newest.encode(), (newest, appendonly)
-                    node.kill()
-                assert len(list(folder.glob(older + ".replaced-*"))) == 1
-            finally:
-                node.clean_up()
+@pytest.mark.core
+@pytest.mark.parametrize("older, newest, times, appendonly, advice", [
+    ("appendonlydir", "dump.rdb", True, "no", None),
+    ("appendonlydir", "dump.rdb", False, "no", "otherwise move the AOF away"),
+    ("appendonlydir", "dump.rdb", True, "yes", "move away the one that Redis was not using"),
+    ("dump.rdb", "appendonlydir", True, "yes", None),
+    ("dump.rdb", "appendonlydir", False, "yes", None),
+    ("dump.rdb", "appendonlydir", True, "no", "set appendonly yes")])
+def test_only_what_redis_would_load_is_loaded(make_node: MakeNode, tmp_path: pathlib.Path, older: str, newest: str,
+                                              times: bool, appendonly: str, advice: str | None) -> None:
+    folder = tmp_path / "data"
+    leave_both(folder, older, newest, times)
+    node = make_node("data", cluster_enabled="no", appendonly=appendonly)
+    if advice is not None:
+        assert advice in refusal_of(node)
+        if advice == "set appendonly yes":
+            node.directives["appendonly"] = "yes"
+        else:
+            (folder / older).rename(folder / (older + ".replaced-by-hand"))
+    for _ in range(2):
+        assert node.start().call("GET", "what") == newest.encode()
+        node.kill()
+    assert len(list(folder.glob(older + ".replaced-*"))) == 1
+
+
+@skein_only
+def test_an_aof_alone_needs_appendonly_yes(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    with Peer(tmp_path / "data", "--appendonly", "yes") as peer:
+        peer.call("SET", "leftover", 1)
+    assert "dump.rdb is missing" in refusal_of(make_node("data", cluster_enabled="no"))
+
+
+@skein_only
+@pytest.mark.parametrize("appendonly, age", [("no", -60), ("yes", 60)])
+def test_the_files_of_a_clean_shutdown_load_with_either_setting(make_node: MakeNode, tmp_path: pathlib.Path,
+                                                                appendonly: str, age: int) -> None:
+    folder = tmp_path / "data"
+    with Peer(folder, "--appendonly", "yes", "--save", "3600 1") as peer, peer.client() as client:
+        typed_keys.fill(peer, typed_keys.names(100))
+        fill(client, [3])
+        want = typed_keys.content(peer)
+        assert peer.terminate() == 0
+    changed = (folder / "dump.rdb").stat().st_mtime - age
+    for path in (folder / "appendonlydir").iterdir():
+        os.utime(path, (changed, changed))
+    assert typed_keys.content(make_node("data", cluster_enabled="no", appendonly=appendonly).start()) == want

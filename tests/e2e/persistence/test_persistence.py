@@ -73,7 +73,7 @@ def test_redis_server_loads_what_bgsave_wrote(make_node, tmp_path, shards):
     with launcher.Server(peers.redis(), folder) as peer, peer.client() as client:
         assert client.call("DBSIZE") == len(values)
         assert everything(client, values) == ours
-    assert not list(node.folder.glob("temp-*.rdb"))
+    assert not list(node.folder.glob("temp-*"))
 
 
 @skein_only
@@ -288,7 +288,7 @@ def test_stop_that_cannot_save_is_refused_and_writes_after_a_failed_save_too(mak
         shutil.rmtree(node.folder / "dump.rdb")
         assert client.call("SAVE") == b"OK"
         assert client.call("SET", "c", "3") == b"OK"
-    assert not list(node.folder.glob("temp-*.rdb"))
+    assert not list(node.folder.glob("temp-*"))
     assert node.terminate() == 0
     node.start()
     assert [node.call("GET", key) for key in ("a", "b", "c")] == [b"1", b"2", b"3"]

@@ -1,0 +1,49 @@
+// Gives each file one owner in a directory that several servers share. Any thread.
+#ifndef SKEIN_STORAGE_FOLDER_OWNERSHIP_H_
+#define SKEIN_STORAGE_FOLDER_OWNERSHIP_H_
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "storage/base/file.h"
+#include "storage/base/mutex.h"
+#include "storage/folder/options.h"
+
+namespace skein::storage {
+
+// The right of this process to replace an RDB file: the lock of `path`.lock, held until the last reference is dropped.
+class SnapshotClaim {
+ public:
+  // The process has one object for each path, so a running save and the configuration share the lock.
+  static std::shared_ptr<SnapshotClaim> Of(FileSystem* fs, const std::string& path);
+  // Fails if a process holds the claim. Changes nothing.
+  static absl::Status CheckFree(FileSystem* fs, const std::string& path);
+
+  // Takes the lock, unless this process has it already. Fails if another process has it.
+  absl::Status Take();
+
+ private:
+  SnapshotClaim(FileSystem* fs, std::string path) : fs_(fs), path_(std::move(path)) {}
+
+  FileSystem* const fs_;
+  const std::string path_;
+  Mutex mutex_;
+  std::unique_ptr<FileLock> lock_ ABSL_GUARDED_BY(mutex_);
+};
+
+// Records in the AOF's lock file that the AOF belongs to the server with this dbfilename. Needs the AOF's lock.
+void RecordAofOwner(const DataSetOptions& options);
+// The recorded dbfilename if it differs from that of `options`; otherwise empty.
+std::string OtherAofOwner(const DataSetOptions& options);
+
+// The path of `name`, a file in options.dir that belongs to the data, or to the cluster node. Its name begins with
+// dbfilename, or with cluster-config-file, unless that directive has its default value.
+std::string DataFilePath(const DataSetOptions& options, std::string_view name);
+std::string NodeFilePath(const DataSetOptions& options, std::string_view name);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_FOLDER_OWNERSHIP_H_

@@ -1,0 +1,18 @@
+// Compares the RDB file with data that has been loaded from an AOF. Any thread.
+#ifndef SKEIN_STORAGE_IMPORT_SAME_DATA_H_
+#define SKEIN_STORAGE_IMPORT_SAME_DATA_H_
+
+#include <memory>
+#include <vector>
+
+#include "storage/folder/options.h"
+#include "storage/shard/shard.h"
+
+namespace skein::storage {
+
+// Whether the RDB file holds exactly what the shards do. A missing file holds nothing, and a damaged one never matches.
+bool DumpHoldsTheSame(const DataSetOptions& options, const std::vector<std::unique_ptr<Shard>>& shards);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_IMPORT_SAME_DATA_H_

@@ -1,0 +1,94 @@
+"""The default of maxmemory. Each node sees private copies of the cgroup files, so no limit is enforced."""
+
+import os
+import pathlib
+from typing import Any
+
+import pytest
+
+import resp
+from conftest import skein_only
+from support import harness
+from support.quorum import MakeNode
+from support.replicas import caught_up, follow
+from support.waits import await_that
+
+pytestmark = [skein_only, pytest.mark.extras,
+              pytest.mark.skipif(os.geteuid() != 0, reason="a mount namespace needs root")]
+MIB = 1 << 20
+
+
+def set_limit(node: harness.Node, mib: int) -> None:
+    (node.folder / "cgroup" / "memory").mkdir(parents=True, exist_ok=True)
+    for name in "memory.max", "memory/memory.limit_in_bytes":
+        (node.folder / "limit").write_text("%d\n" % (mib * MIB))
+        (node.folder / "limit").replace(node.folder / "cgroup" / name)
+
+
+def contained(make_node: MakeNode, mib: int, *words: str, **directives: Any) -> harness.Node:
+    """`words` come before the directives on the command line."""
+    node = make_node(cluster_enabled="no", **directives)
+    set_limit(node, mib)
+    script = 'mount --bind cgroup /sys/fs/cgroup && exec "$0" %s "$@"' % " ".join(words)
+    node.wrapper = ["unshare", "--mount", "sh", "-c", script]
+    return node.start()
+
+
+def maxmemory(node: harness.Node) -> int:
+    return int(node.info("memory")["maxmemory"])
+
+
+def fill(node: harness.Node, mib: int) -> int:
+    """Returns how many values of 100 KB were accepted."""
+    with node.client() as client:
+        replies = [client.pipeline([["SET", "key:%d" % number, os.urandom(100_000)]])[0] for number in range(mib * 10)]
+    assert {reply.code for reply in replies if isinstance(reply, resp.Error)} <= {"OOM"}
+    return replies.count(b"OK")
+
+
+@pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
+def test_writes_are_refused_below_the_limit_and_nothing_is_evicted(make_node: MakeNode, policy: str) -> None:
+    node = contained(make_node, 128, maxmemory_policy=policy)
+    accepted = fill(node, 40)
+    assert 250 < accepted < 350 and node.call("DBSIZE") == accepted
+    assert ("evicts keys only if you set maxmemory" in node.log_text()) == (policy != "noeviction")
+    node.call("CONFIG", "SET", "maxmemory", maxmemory(node))
+    assert (fill(node, 40) == 400) == (policy != "noeviction")
+
+
+def test_the_default_follows_the_limit_until_maxmemory_is_set(make_node: MakeNode) -> None:
+    node = contained(make_node, 1024)
+    assert node.call("CONFIG", "GET", "maxmemory") == [b"maxmemory", b"%d" % (768 * MIB)]
+    set_limit(node, 256)
+    await_that(lambda: maxmemory(node) // MIB == 139)
+    node.call("CONFIG", "SET", "maxmemory", 0)
+    set_limit(node, 128)
+    await_that(lambda: node.info("memory")["total_system_memory"] == str(128 * MIB))
+    assert fill(node, 40) == 400 and maxmemory(node) == 0
+
+
+def test_config_rewrite_saves_only_a_value_that_was_set(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    file = tmp_path / "skein.conf"
+    file.write_text("")
+    node = contained(make_node, 1024, str(file))
+    node.call("CONFIG", "REWRITE")
+    assert "maxmemory" not in file.read_text()
+    for value in 768 * MIB, 0:
+        node.call("CONFIG", "SET", "maxmemory", value)
+        node.call("CONFIG", "REWRITE")
+        node.kill()
+        set_limit(node, 128)
+        assert maxmemory(node.start()) == value
+
+
+def test_larger_data_is_still_loaded_and_replicated(make_node: MakeNode) -> None:
+    primary = contained(make_node, 128, maxmemory=0)
+    replica = contained(make_node, 128, maxmemory_policy="allkeys-lru")
+    follow(replica, primary)
+    assert fill(primary, 40) == 400
+    caught_up(primary, replica)
+    replica.call("REPLICAOF", "NO", "ONE")
+    replica.call("SAVE")
+    replica.kill()
+    assert fill(replica.start(), 1) == 0 and replica.call("DBSIZE") == 400
+    assert replica.call("DEL", "key:0") == 1
