@@ -38,6 +38,8 @@ enum class Capability : uint32_t {
   kProxySessions = 5,   // Its client IDs are unique in the cluster, and its proxy links carry invalidations.
   kCatalogTurns = 5,    // It grants turns to change the shared state, and reads updates without full voter lists.
   kInterestWatch = 5,   // It announces subscriptions to publishers without a lease, and accepts deferred messages.
+
+  kAdmission = 6,  // It proves its member key on the bus.
 };
 
 class Capabilities {

@@ -24,8 +24,9 @@ struct Seed {
 struct MeetCommand {
   std::string ip;
   uint16_t port;
-  uint16_t bus_port;
-};  // bus_port 0: port + 10000
+  uint16_t bus_port;     // 0: port + 10000
+  bool invites = false;  // an administrator has sent it, so the node at `ip` and a nonzero `bus_port` is admitted
+};
 struct ForgetCommand {
   std::string id;
 };
@@ -76,10 +77,6 @@ struct AnnounceCommand {
   std::string availability_zone = "";
   ClientAddress client = {};
   std::string machine = "";  // cluster-announce-machine
-};
-// Announces another MemberIdentity::member_key, after the certificate or tls-cluster has changed.
-struct MemberKeyCommand {
-  std::string public_key;
 };
 // Run-time settings of the engine (CONFIG SET cluster-node-timeout, cluster-require-full-coverage, …).
 struct SettingsCommand {
@@ -204,8 +201,8 @@ using OperatorCommand =
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
                  InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand,
-                 RequestFailoverCommand, CatalogCommand, TimelineCommand, NoteSharedStateCommand, MemberKeyCommand,
-                 PlaceDatabasesCommand, MarkRestoredCommand>;
+                 RequestFailoverCommand, CatalogCommand, TimelineCommand, NoteSharedStateCommand, PlaceDatabasesCommand,
+                 MarkRestoredCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

@@ -53,8 +53,9 @@ struct EngineOptions {
   std::string hostname;  // cluster-announce-hostname
   std::string name;      // cluster-announce-human-nodename
   std::string availability_zone;
-  std::string machine;     // cluster-announce-machine
-  std::string member_key;  // see MemberIdentity
+  std::string machine;             // cluster-announce-machine
+  std::string member_key;          // see MemberIdentity
+  std::string private_member_key;  // the engine only saves it
   EndpointPreference preferred_endpoint = EndpointPreference::kIp;
   uint16_t port = 6379;  // announced client port, 0 if only TLS
   uint16_t tls_port = 0;

@@ -50,7 +50,7 @@ struct MemberIdentity {
   ClientAddress client = {};
   std::string machine = "";  // cluster-announce-machine, or empty
   std::string name = "";     // cluster-announce-human-nodename, or empty
-  // The public key of bus/trust/member_key.h. It is empty without tls-cluster, and before release 0.5.0.
+  // The public key of bus/trust/member_key.h. Release 0.5.0 has one only with tls-cluster.
   std::string member_key = "";
   bool operator==(const MemberIdentity&) const = default;
 };

@@ -60,7 +60,6 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
                  },
                  [&](const SetConfigEpochCommand& c) { epochs_.On(request, c, links_.Meeting()); },
                  [&](const AnnounceCommand& c) { settings_.On(request, c); },
-                 [&](const MemberKeyCommand& c) { settings_.On(request, c); },
                  [&](const SettingsCommand& c) { settings_.On(request, c); },
                  [&](const PlaceDatabasesCommand& c) { settings_.On(request, c); },
                  [&](const SaveConfigCommand&) { own_.WaitDurable(request); },

@@ -162,6 +162,7 @@ StatePtr Persistence::Build(const proto::NodeRecord& own) const {
   auto state = std::make_shared<proto::NodeState>();
   state->set_format(1);
   state->set_unsharded(options_.unsharded);
+  state->set_private_member_key(options_.private_member_key);
   state->set_names_checked(names_checked_);
   state->set_own_record(own.SerializeAsString());
   state->set_current_epoch(epochs_.current());

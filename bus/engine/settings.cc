@@ -28,12 +28,6 @@ void EngineSettings::On(uint64_t request, const AnnounceCommand& c) {
   own_.WaitDurable(request);
 }
 
-void EngineSettings::On(uint64_t request, const MemberKeyCommand& c) {
-  options_.member_key = c.public_key;
-  own_.Announce(options_);
-  own_.WaitDurable(request);
-}
-
 void EngineSettings::On(uint64_t request, const PlaceDatabasesCommand& c) {
   // The command may stem from a topology from before CLUSTER RESET.
   if (own_.cluster().empty()) return out_.Fail(request, "ERR This node is not a member of a cluster");

@@ -29,7 +29,6 @@ class EngineSettings : private EngineSettingsParts {
 
   // If the record changes, the reply waits until it is on disk.
   void On(uint64_t request, const AnnounceCommand& c);
-  void On(uint64_t request, const MemberKeyCommand& c);
   void On(uint64_t request, const PlaceDatabasesCommand& c);
   void On(uint64_t request, const SettingsCommand& c);
 };

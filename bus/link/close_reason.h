@@ -37,6 +37,9 @@ enum class CloseReason : uint8_t {
   kPeerHasNoSecret,
   kPeerHasSecret,
   kBadProof,
+  kPeerNotAdmitted,
+  kPeerHasNoKey,
+  kNotAdmitted,     // the peer asked for a password, and then closed the connection
   kReflected,       // our own nonce came back
   kHandshakeEnded,  // the other side closed before the link was up, as one does that is not told why
   kPeerHasNoTls,
@@ -113,6 +116,12 @@ constexpr const char* CloseReasonName(CloseReason reason) {
       return "peer-has-secret";
     case CloseReason::kBadProof:
       return "bad-proof";
+    case CloseReason::kPeerNotAdmitted:
+      return "peer-not-admitted";
+    case CloseReason::kPeerHasNoKey:
+      return "peer-has-no-key";
+    case CloseReason::kNotAdmitted:
+      return "not-admitted";
     case CloseReason::kReflected:
       return "reflected";
     case CloseReason::kHandshakeEnded:
@@ -163,6 +172,9 @@ constexpr AlarmKind AlarmOf(CloseReason reason) {
       return AlarmKind::kNone;
     case CloseReason::kSelf:
     case CloseReason::kHandshakeEnded:
+    case CloseReason::kPeerNotAdmitted:  // A new member can be faster than the gossip about it.
+    case CloseReason::kPeerHasNoKey:
+    case CloseReason::kNotAdmitted:
       return AlarmKind::kInRow;
     default:
       return reason > CloseReason::kHelloTimeout ? AlarmKind::kAtOnce : AlarmKind::kNone;
@@ -186,6 +198,15 @@ constexpr const char* CloseReasonHint(CloseReason reason) {
       return "the peer has a cluster-secret and this node has none: set the same one here";
     case CloseReason::kBadProof:
       return "the peer does not know this node's cluster-secret, or is an impostor";
+    case CloseReason::kPeerNotAdmitted:
+      return "the peer is not a member, and has none of the passwords of this node's administrators: if it should "
+             "join, give both nodes the same requirepass, or send CLUSTER MEET to each of them as an administrator";
+    case CloseReason::kPeerHasNoKey:
+      return "the peer cannot prove that it is a member, because it runs release 0.5.0 or earlier: upgrade it, or "
+             "send CLUSTER MEET with its address to this node as an administrator";
+    case CloseReason::kNotAdmitted:
+      return "the peer does not know this node, which has none of the passwords of the peer's administrators: give "
+             "both nodes the same requirepass, or send CLUSTER MEET to each of them as an administrator";
     case CloseReason::kHandshakeEnded:
       return "the peer closed the connection during the handshake: compare cluster-secret, tls-cluster and "
              "cluster-sharding on both, and see the peer's log";

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "bus/trust/member_key.h"
+
 namespace skein::bus {
 namespace {
 
@@ -13,6 +15,7 @@ constexpr uint8_t kPlainLayout = 1, kTaggedLayout = 2;
 constexpr size_t kIdBytes = 40;
 constexpr size_t kHelloBytes = 2 + 2 + 4 + kIdBytes;
 constexpr uint32_t kHasNonce = 1, kForPublishing = 2, kUnshardedFlag = 4, kRenewsFlag = 8;  // of a Hello's flags
+constexpr uint32_t kHasKeyFlag = 16, kWantsMoreFlag = 32;  // the latter: Hello::wants_key, Challenge::wants_password
 constexpr size_t kChallengeBytes = 2 + 2 + kNonceBytes;
 constexpr size_t kChecksumAt = 12;
 
@@ -52,6 +55,11 @@ std::string Frame(FrameType type, std::string_view payload) {
 template <size_t kSize>
 std::string_view BytesView(const std::array<uint8_t, kSize>& bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+std::string JoinProofs(const Proof& proof, const std::vector<Proof>& password_proofs) {
+  std::string bytes(BytesView(proof));
+  for (const Proof& password_proof : password_proofs) bytes += BytesView(password_proof);
+  return bytes;
 }
 
 }  // namespace
@@ -129,26 +137,33 @@ std::string EncodeHello(const Hello& hello) {
   Put16(at, hello.min_version);
   Put16(at + 2, hello.max_version);
   Put32(at + 4, (hello.has_nonce ? kHasNonce : 0) | (hello.link_class == LinkClass::kPublish ? kForPublishing : 0) |
-                    (hello.unsharded ? kUnshardedFlag : 0) | (hello.renews ? kRenewsFlag : 0));
+                    (hello.unsharded ? kUnshardedFlag : 0) | (hello.renews ? kRenewsFlag : 0) |
+                    (hello.member_key.empty() ? 0 : kHasKeyFlag) | (hello.wants_key ? kWantsMoreFlag : 0));
   memcpy(at + 8, hello.node_id.data(), std::min(hello.node_id.size(), kIdBytes));
-  if (hello.has_nonce) payload += BytesView(hello.nonce);
+  if (hello.has_nonce || !hello.member_key.empty()) payload += BytesView(hello.nonce);
+  payload += hello.member_key;
   return Frame(FrameType::kHello, payload);
 }
 
 std::string EncodeChallenge(const Challenge& challenge) {
   std::string payload(4, '\0');
   Put16(reinterpret_cast<uint8_t*>(payload.data()), challenge.version);
-  payload[2] = static_cast<char>((challenge.unsharded ? kUnshardedFlag : 0) | (challenge.renews ? kRenewsFlag : 0));
+  payload[2] = static_cast<char>((challenge.unsharded ? kUnshardedFlag : 0) | (challenge.renews ? kRenewsFlag : 0) |
+                                 (challenge.member_key.empty() ? 0 : kHasKeyFlag) |
+                                 (challenge.wants_password ? kWantsMoreFlag : 0));
   payload += BytesView(challenge.nonce);
+  payload += challenge.member_key;
   return Frame(FrameType::kChallenge, payload);
 }
 
-std::string EncodeProof(const Proof& proof) { return Frame(FrameType::kProof, BytesView(proof)); }
+std::string EncodeProof(const Proof& proof, const std::vector<Proof>& password_proofs) {
+  return Frame(FrameType::kProof, JoinProofs(proof, password_proofs));
+}
 
 std::string EncodeAccept(const Acceptance& accept) {
   std::string payload = accept.node_id;
   payload.resize(kIdBytes);
-  payload += BytesView(accept.proof);
+  payload += JoinProofs(accept.proof, accept.password_proofs);
   return Frame(FrameType::kAccept, payload);
 }
 
@@ -158,19 +173,27 @@ bool DecodeChallenge(std::string_view payload, Challenge* challenge) {
   challenge->unsharded = (static_cast<uint8_t>(payload[2]) & kUnshardedFlag) != 0;
   challenge->renews = (static_cast<uint8_t>(payload[2]) & kRenewsFlag) != 0;
   memcpy(challenge->nonce.data(), payload.data() + 4, kNonceBytes);
+  challenge->wants_password = (static_cast<uint8_t>(payload[2]) & kWantsMoreFlag) != 0;
+  if ((static_cast<uint8_t>(payload[2]) & kHasKeyFlag) != 0) {
+    if (payload.size() < kChallengeBytes + kMemberKeyBytes) return false;
+    challenge->member_key = std::string(payload.substr(kChallengeBytes, kMemberKeyBytes));
+  }
   return challenge->version != 0;
 }
 
-bool DecodeProof(std::string_view payload, Proof* proof) {
+bool DecodeProof(std::string_view payload, Proof* proof, std::vector<Proof>* password_proofs) {
   if (payload.size() < kProofBytes) return false;
   memcpy(proof->data(), payload.data(), kProofBytes);
+  for (size_t i = 1; password_proofs != nullptr && i <= kMaxSecrets && i < payload.size() / kProofBytes; ++i) {
+    memcpy(password_proofs->emplace_back().data(), payload.data() + i * kProofBytes, kProofBytes);
+  }
   return true;
 }
 
 bool DecodeAccept(std::string_view payload, Acceptance* accept) {
   if (payload.size() < kIdBytes + kProofBytes || !IsNodeId(payload.substr(0, kIdBytes))) return false;
   accept->node_id = std::string(payload.substr(0, kIdBytes));
-  return DecodeProof(payload.substr(kIdBytes), &accept->proof);
+  return DecodeProof(payload.substr(kIdBytes), &accept->proof, &accept->password_proofs);
 }
 
 bool DecodeHello(std::string_view payload, Hello* hello) {
@@ -186,9 +209,12 @@ bool DecodeHello(std::string_view payload, Hello* hello) {
   hello->link_class = (Get32(at + 4) & kForPublishing) != 0 ? LinkClass::kPublish : LinkClass::kControl;
   hello->unsharded = (Get32(at + 4) & kUnshardedFlag) != 0;
   hello->renews = (Get32(at + 4) & kRenewsFlag) != 0;
-  if (hello->has_nonce) {
-    if (payload.size() < kHelloBytes + kNonceBytes) return false;
+  hello->wants_key = (Get32(at + 4) & kWantsMoreFlag) != 0;
+  const size_t key_bytes = (Get32(at + 4) & kHasKeyFlag) != 0 ? kMemberKeyBytes : 0;
+  if (hello->has_nonce || key_bytes != 0) {
+    if (payload.size() < kHelloBytes + kNonceBytes + key_bytes) return false;
     memcpy(hello->nonce.data(), at + kHelloBytes, kNonceBytes);
+    hello->member_key = std::string(payload.substr(kHelloBytes + kNonceBytes, key_bytes));
   }
   return true;
 }

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "bus/trust/trust.h"
 
@@ -73,30 +74,35 @@ struct Hello {
   LinkClass link_class = LinkClass::kControl;  // of a dialler
   bool unsharded = false;                      // cluster-sharding no
   bool renews = false;                         // it understands LinkRenewal
+  std::string member_key = "";                 // of a dialler without a secret; `nonce` is then set too
+  bool wants_key = false;                      // it does not admit everybody
 };
-// The answer of a side with a secret: nothing of itself. Then a Proof, and an Accept with which the other side proves
-// itself.
+// The answer of a side that asks for a proof, without its ID. Then a Proof, and an Accept with which the other side
+// proves itself.
 struct Challenge {
   uint16_t version = 0;
   Nonce nonce{};
   bool unsharded = false;
   bool renews = false;
+  std::string member_key = "";  // in answer to one
+  bool wants_password = false;  // the dialler's member key is not enough
 };
 struct Acceptance {
   std::string node_id;
   Proof proof{};
+  std::vector<Proof> password_proofs = {};
 };
 
 // Whole frames.
 std::string EncodeHello(const Hello& hello);
 std::string EncodeChallenge(const Challenge& challenge);
-std::string EncodeProof(const Proof& proof);
+std::string EncodeProof(const Proof& proof, const std::vector<Proof>& password_proofs = {});
 std::string EncodeAccept(const Acceptance& accept);
 // False if it is malformed (too short, an empty or malformed id, a version range that is empty). Bytes after what this
 // build knows are ignored: later builds may add some.
 bool DecodeHello(std::string_view payload, Hello* hello);
 bool DecodeChallenge(std::string_view payload, Challenge* challenge);
-bool DecodeProof(std::string_view payload, Proof* proof);
+bool DecodeProof(std::string_view payload, Proof* proof, std::vector<Proof>* password_proofs = nullptr);
 bool DecodeAccept(std::string_view payload, Acceptance* accept);
 
 // The newest version both speak; 0 if there is none.

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "bus/link/admission.h"
 #include "bus/link/count_token.h"
 #include "bus/link/io_pool.h"
 #include "bus/link/link_io.h"
@@ -25,8 +26,10 @@ struct LinkWatch;  // libuv's side of it
 
 // The handshake by which a secret is proven, while it goes on.
 struct SecretHandshake {
-  SecretsPtr secrets;  // as they were when it began
+  SecretsPtr secrets;  // as they were when it began; with `by_keys`, null until the peer's key is known
   Introduction about;
+  bool by_keys = false;          // the secret follows from the two member keys
+  bool password_wanted = false;  // by the acceptor
 };
 
 // The state of one of the two connections while a link moves from one to the other.
@@ -63,7 +66,8 @@ struct Link {
   uint16_t version = 0;
   std::unique_ptr<SecretHandshake> handshake;
   bool tagged = false;                 // frames of messages bear tags (once up)
-  std::optional<SecretKey> proven_by;  // the identity of the secret
+  std::optional<SecretKey> proven_by;  // the identity of the cluster-secret
+  PeerCredentials credentials;         // without a cluster-secret; proven once the link is up
   TlsContextPtr tls;                   // what its TLS is made with; null: none
   std::string certificate;             // the names in the peer's
   int64_t renew_ms = 0;                // when it is renewed; 0: never

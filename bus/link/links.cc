@@ -237,6 +237,7 @@ void Links::End(Link* link, CloseReason reason, int error, const char* engine_re
 void Links::Tick() {
   int64_t now = MonotonicMs();
   TendWorkers(now);
+  if (admission_.Tick(now)) RenewAll();
   while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
     LinkId id = deadlines_.begin()->second;
     deadlines_.erase(deadlines_.begin());

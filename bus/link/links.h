@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "bus/link/admission.h"
 #include "bus/link/alarms.h"
 #include "bus/link/close_reason.h"
 #include "bus/link/handshake_turns.h"
@@ -28,6 +29,7 @@
 #include "bus/link/message_kind.h"
 #include "bus/link/socket.h"
 #include "bus/link/worker_demand.h"
+#include "bus/trust/member_key.h"
 
 extern "C" {
 typedef struct uv_loop_s uv_loop_t;
@@ -92,6 +94,9 @@ struct LinksOptions {
   size_t max_jobs = 1024;
   SecretsPtr secrets;  // null: none
   TlsContextPtr tls;   // null: none
+  // These two are used while there is no secret. Either may be null.
+  MemberKeyPtr member_key;
+  Admission::PasswordSource passwords;
 };
 
 struct LinkCounters {
@@ -137,6 +142,8 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   void SetSecrets(SecretsPtr secrets);
   // Null: none. Links of another context begin to move to new connections within renew_within_ms.
   void SetTls(TlsContextPtr tls);
+  // Links whose peer it no longer admits are closed within renew_within_ms.
+  Admission& admission() { return admission_; }
   void AddListener(Fd listener);
   // Changes the number of workers; kAutoWorkers goes on with those there are. Loses and delays nothing.
   void SetWorkers(size_t workers);
@@ -204,15 +211,21 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   void HandleHello(Link* link, const Hello& hello);
   void HandleOwnId(Link* link);
   void HandleChallenge(Link* link, const Challenge& challenge);
-  void HandleProof(Link* link, const Proof& proof);
+  void HandleProof(Link* link, const Proof& proof, const std::vector<Proof>& password_proofs);
   void HandleAccept(Link* link, const Acceptance& accept);
+  // These two return false if they have ended the link.
+  bool ChallengeKey(Link* link, const Hello& hello, Challenge* challenge);
+  bool AnswerKeyChallenge(Link* link, const Challenge& challenge, std::vector<Proof>* password_proofs);
+  // Returns an acceptor's own proofs of the passwords that the dialler has proven.
+  std::vector<Proof> TakePasswordProofs(Link* link, const std::vector<Proof>& proofs);
   void SetTags(Link* link, size_t secret);
   // The peer is who it says; false if that ended the link.
   bool Proven(Link* link);
   bool MatchesCertificate(Link* link);
   void FinishTls(Link* link, int result, bool wants_write);
   void RenewAll();
-  bool HasCurrentSecret(const Link& link) const;
+  // Whether the peer has proven a current secret, or is admitted without one.
+  bool IsTrusted(const Link& link);
   void SendOn(Link* link, const MessagePtr& message);
   void Queue(Link* link, Outgoing out);
 
@@ -261,6 +274,7 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   uv_loop_t* loop_;
   LinksOptions options_;
   LinkHandler* handler_;
+  Admission admission_{options_.passwords};
   std::string node_id_;
   std::unique_ptr<Handles> handles_;
   std::vector<std::unique_ptr<Listener>> listeners_;

@@ -271,7 +271,10 @@ void Links::CompleteRead(Link* link, ReadResult* result) {
       result->error = link->write_error;
     }
     // Who has dialled and is closed upon before it is up has not been told why.
-    if (cut && link->outbound && link->state != Link::State::kUp) result->close = CloseReason::kHandshakeEnded;
+    if (cut && link->outbound && link->state != Link::State::kUp) {
+      const bool refused = link->handshake != nullptr && link->handshake->password_wanted;
+      result->close = refused ? CloseReason::kNotAdmitted : CloseReason::kHandshakeEnded;
+    }
     return End(link, result->close, result->error, nullptr, cut ? link->io->transport()->error() : "");
   }
   if (link->memory() + result->message_bytes > BufferLimit(*link)) return End(link, CloseReason::kOverBufferLimit);

@@ -62,8 +62,9 @@ void Links::QueueHello(Link* link) {
   mine.unsharded = options_.unsharded;
   mine.renews = link->tls != nullptr;
   if (link->outbound) mine.link_class = link->link_class;
-  if (link->outbound && options_.secrets != nullptr) {
+  if (link->outbound && (options_.secrets != nullptr || options_.member_key != nullptr)) {
     link->handshake = std::make_unique<SecretHandshake>();
+    link->handshake->by_keys = options_.secrets == nullptr;
     link->handshake->secrets = options_.secrets;
     Introduction& about = link->handshake->about;
     about.purpose = PurposeOf(link->link_class, options_.unsharded);
@@ -71,8 +72,12 @@ void Links::QueueHello(Link* link) {
     about.max_version = mine.max_version;
     about.dialler_id = node_id_;
     about.dialler_nonce = NewNonce();
-    mine.has_nonce = true;
+    mine.has_nonce = options_.secrets != nullptr;
     mine.nonce = about.dialler_nonce;
+    if (link->handshake->by_keys) {
+      mine.member_key = options_.member_key->public_key();
+      mine.wants_key = !admission_.passwords()->open;
+    }
   }
   QueueHandshake(link, EncodeHello(mine));
 }
@@ -91,8 +96,9 @@ void Links::HandleHandshake(Link* link, const HandshakeFrame& frame) {
   }
   if (frame.type == FrameType::kProof && waits_for_proof && !link->outbound) {
     Proof proof;
-    if (!DecodeProof(frame.payload, &proof)) return End(link, CloseReason::kBadHello);
-    return HandleProof(link, proof);
+    std::vector<Proof> password_proofs;
+    if (!DecodeProof(frame.payload, &proof, &password_proofs)) return End(link, CloseReason::kBadHello);
+    return HandleProof(link, proof, password_proofs);
   }
   if (frame.type == FrameType::kAccept && waits_for_proof && link->outbound) {
     Acceptance accept;
@@ -104,7 +110,8 @@ void Links::HandleHandshake(Link* link, const HandshakeFrame& frame) {
 
 void Links::HandleHello(Link* link, const Hello& hello) {
   // A dialler with a secret takes no less than a proof: an answer without one is a downgrade.
-  if (link->outbound && link->handshake != nullptr) return End(link, CloseReason::kPeerHasNoSecret);
+  if (link->handshake != nullptr && !link->handshake->by_keys) return End(link, CloseReason::kPeerHasNoSecret);
+  link->handshake.reset();
   const bool proves = !link->outbound && options_.secrets != nullptr;
   if (proves && !hello.has_nonce) return End(link, CloseReason::kPeerHasNoSecret);
   if (!proves && hello.has_nonce) return End(link, CloseReason::kPeerHasSecret);
@@ -116,11 +123,15 @@ void Links::HandleHello(Link* link, const Hello& hello) {
   link->peer_renews = hello.renews;
   if (hello.unsharded != options_.unsharded) return End(link, ShardingMismatch(hello.unsharded));
   if (!link->outbound) link->link_class = hello.link_class;
-  if (!proves) {
+  const bool by_keys = !proves && !link->outbound && options_.member_key != nullptr && !hello.member_key.empty() &&
+                       (hello.wants_key || !admission_.passwords()->open);
+  if (!proves && !by_keys) {
+    link->credentials.invited = link->outbound && admission_.OnAnswer(link->remote, "");
     if (!Proven(link) || link->outbound) return;
     return QueueHello(link);
   }
   link->handshake = std::make_unique<SecretHandshake>();
+  link->handshake->by_keys = by_keys;
   link->handshake->secrets = options_.secrets;
   Introduction& about = link->handshake->about;
   about.purpose = PurposeOf(link->link_class, options_.unsharded);
@@ -132,8 +143,9 @@ void Links::HandleHello(Link* link, const Hello& hello) {
   about.acceptor_id = node_id_;
   about.acceptor_nonce = NewNonce();
   link->state = Link::State::kProof;
-  QueueHandshake(link,
-                 EncodeChallenge({link->version, about.acceptor_nonce, options_.unsharded, link->tls != nullptr}));
+  Challenge challenge{link->version, about.acceptor_nonce, options_.unsharded, link->tls != nullptr};
+  if (by_keys && !ChallengeKey(link, hello, &challenge)) return;
+  QueueHandshake(link, EncodeChallenge(challenge));
 }
 
 // Either this node has dialled itself, as by a name in cluster-seeds that also leads to it, or another one has its id.
@@ -162,15 +174,18 @@ void Links::HandleChallenge(Link* link, const Challenge& challenge) {
   about.acceptor_nonce = challenge.nonce;
   link->peer_renews = challenge.renews;
   link->state = Link::State::kProof;
-  QueueHandshake(link, EncodeProof(link->handshake->secrets->Prove(0, TrustRole::kDialler, about)));
+  std::vector<Proof> password_proofs;
+  if (link->handshake->by_keys && !AnswerKeyChallenge(link, challenge, &password_proofs)) return;
+  QueueHandshake(link, EncodeProof(link->handshake->secrets->Prove(0, TrustRole::kDialler, about), password_proofs));
 }
 
-void Links::HandleProof(Link* link, const Proof& proof) {
+void Links::HandleProof(Link* link, const Proof& proof, const std::vector<Proof>& password_proofs) {
   const Introduction& about = link->handshake->about;
   const Secrets& secrets = *link->handshake->secrets;
   const int secret = secrets.Check(TrustRole::kDialler, about, proof);
   if (secret < 0) return End(link, CloseReason::kBadProof);
-  const Acceptance accept{about.acceptor_id, secrets.Prove(static_cast<size_t>(secret), TrustRole::kAcceptor, about)};
+  const Acceptance accept{about.acceptor_id, secrets.Prove(static_cast<size_t>(secret), TrustRole::kAcceptor, about),
+                          TakePasswordProofs(link, password_proofs)};
   SetTags(link, static_cast<size_t>(secret));
   if (Proven(link)) QueueHandshake(link, EncodeAccept(accept));
 }
@@ -184,6 +199,7 @@ void Links::HandleAccept(Link* link, const Acceptance& accept) {
   }
   if (accept.node_id == node_id_) return HandleOwnId(link);
   link->peer_id = accept.node_id;
+  TakePasswordProofs(link, accept.password_proofs);
   SetTags(link, 0);
   Proven(link);
 }
@@ -195,7 +211,7 @@ void Links::SetTags(Link* link, size_t secret) {
   const SecretKey by_acceptor = secrets.FrameKey(secret, TrustRole::kAcceptor, about);
   link->io->SetTags(link->outbound ? by_dialler : by_acceptor, link->outbound ? by_acceptor : by_dialler);
   link->tagged = true;
-  link->proven_by = secrets.identity(secret);
+  if (!link->handshake->by_keys) link->proven_by = secrets.identity(secret);
   link->handshake.reset();
 }
 
@@ -205,6 +221,9 @@ bool Links::Proven(Link* link) {
   if (options_.secrets != nullptr && !link->proven_by) return End(link, CloseReason::kPeerHasNoSecret), false;
   if (link->proven_by && (options_.secrets == nullptr || !options_.secrets->Has(*link->proven_by))) {
     return End(link, CloseReason::kSecretWithdrawn), false;
+  }
+  if (!IsTrusted(*link)) {
+    return End(link, link->tagged ? CloseReason::kPeerNotAdmitted : CloseReason::kPeerHasNoKey), false;
   }
   if (!MatchesCertificate(link)) return false;
   link->state = Link::State::kUp;
@@ -253,8 +272,9 @@ void Links::SetTls(TlsContextPtr tls) {
   RenewAll();
 }
 
-bool Links::HasCurrentSecret(const Link& link) const {
-  return options_.secrets == nullptr ? !link.proven_by : link.proven_by && options_.secrets->Has(*link.proven_by);
+bool Links::IsTrusted(const Link& link) {
+  if (options_.secrets != nullptr) return link.proven_by && options_.secrets->Has(*link.proven_by);
+  return !link.proven_by && admission_.Admits(link.credentials);
 }
 
 void Links::RenewAll() {
@@ -262,7 +282,7 @@ void Links::RenewAll() {
   for (auto& [id, link] : links_) {
     // Those on their way are looked at when they arrive.
     if (link->state != Link::State::kUp) continue;
-    const bool good = HasCurrentSecret(*link) && link->tls == options_.tls;
+    const bool good = IsTrusted(*link) && link->tls == options_.tls;
     if (good == (link->renew_ms == 0)) continue;
     if (good) {
       renewals_.erase({link->renew_ms, id});

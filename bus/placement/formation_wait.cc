@@ -33,7 +33,8 @@ FormationWait WaitForNodes(const NodeTable& table, const EngineOptions& options,
                    options.seeds.empty()
                        ? "set cluster-seeds, or introduce them with CLUSTER MEET."
                        : "give all nodes the same cluster-seeds, each with its bus port: without one, "
-                         "a node finds only nodes that have the same bus port as itself.")};
+                         "a node finds only nodes that have the same bus port as itself.",
+                   " CLUSTER EVENTS shows whether they refuse this node's password, secret or certificate.")};
   const auto excluded = std::ranges::find_if(
       table.all(), [](const auto& node) { return !MayTakePart(*node) && !node->record().witness; });
   if (excluded != table.all().end()) {

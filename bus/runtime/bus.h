@@ -18,6 +18,8 @@
 #include "bus/runtime/cluster_events.h"
 #include "bus/state/begins.h"
 #include "bus/tls/tls.h"
+#include "bus/trust/administrator_passwords.h"
+#include "bus/trust/member_key.h"
 #include "bus/trust/trust.h"
 
 namespace skein::bus {
@@ -74,7 +76,6 @@ struct BusOptions {
   // tls-cluster: peers must speak TLS and have a certificate of the authority in `tls`.
   bool tls_cluster = false;
   TlsOptions tls;
-  std::string member_key;  // see MemberIdentity
   // Within how long links of a withdrawn secret or of older certificates are made anew. 0: two node timeouts, at most
   // 30 s.
   int64_t renew_within_ms = 0;
@@ -132,6 +133,8 @@ struct BusCallbacks {
   std::function<void(std::string from, std::string message)> catalog = nullptr;
   // Another process runs as this node, so this one must end at once.
   std::function<void(const std::string& reason)> stop = nullptr;
+  // See Admission::PasswordSource. Null: every node may join. Must not block.
+  std::function<AdministratorPasswordsPtr()> passwords = nullptr;
 };
 
 // One message counter a type, for CLUSTER INFO (cluster_stats_messages_ping_sent, …).
@@ -220,6 +223,8 @@ class Bus {
   virtual void GetLinks(std::function<void(std::vector<LinkInfo>)> done) = 0;
   // Any thread. It lives as long as the bus; null only in tests.
   virtual timeline::Service* timeline() { return nullptr; }
+  // Any thread. It never changes. Null if OpenSSL cannot provide one.
+  virtual MemberKeyPtr member_key() const { return nullptr; }
   // Any thread: bus-io-threads at run time, 0 to 64 or kAutoIoThreads. Loses no message.
   virtual void SetIoThreads(uint32_t threads) = 0;
   // Any thread: for new links at once; links proven otherwise are made anew, one after the other, within

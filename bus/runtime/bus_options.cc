@@ -81,7 +81,6 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.name = options.announce_human_name;
   engine.availability_zone = options.availability_zone;
   engine.machine = options.announce_machine;
-  engine.member_key = options.member_key;
   engine.preferred_endpoint = options.preferred_endpoint;
   engine.seeds = options.seeds;
   engine.checks_access = true;

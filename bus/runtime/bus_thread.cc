@@ -25,6 +25,7 @@
 #include "bus/util/mailbox.h"
 #include "bus/util/resolver.h"
 #include "glog/logging.h"
+#include "proto/node_state.pb.h"
 #include "storage/base/thread.h"
 
 namespace skein::bus {
@@ -41,10 +42,11 @@ Now ReadClocks() { return {MonotonicMs(), UnixMs()}; }
 
 class BusThread : public Bus, private LinkHandler {
  public:
-  BusThread(const BusOptions& options, BusTrust trust, BusCallbacks callbacks, StateLock lock,
+  BusThread(const BusOptions& options, BusTrust trust, MemberKeyPtr member_key, BusCallbacks callbacks, StateLock lock,
             std::vector<Fd> listeners, uint16_t bus_port, std::unique_ptr<Engine> engine)
       : options_(options),
         trust_(std::move(trust)),
+        member_key_(std::move(member_key)),
         callbacks_(std::move(callbacks)),
         lock_(std::move(lock)),
         listeners_(std::move(listeners)),
@@ -123,6 +125,7 @@ class BusThread : public Bus, private LinkHandler {
   int64_t writable_until_ms() const override { return writable_until_.load(std::memory_order_acquire); }
   uint16_t bus_port() const override { return bus_port_; }
   timeline::Service* timeline() override { return &timeline_; }
+  MemberKeyPtr member_key() const override { return member_key_; }
 
   BusStats stats() const override {
     BusStats stats = stats_.Get();
@@ -204,6 +207,8 @@ class BusThread : public Bus, private LinkHandler {
     LinksOptions links = MakeLinksOptions(options_);
     links.secrets = trust_.secrets;
     links.tls = trust_.tls;
+    links.member_key = member_key_;
+    links.passwords = callbacks_.passwords;
     links.loopback_only = LoopbackOnly();
     links_ = std::make_unique<Links>(&loop_, links, static_cast<LinkHandler*>(this));
     relay_ = std::make_unique<Relay>(links_.get(), &exchange_,
@@ -334,6 +339,12 @@ class BusThread : public Bus, private LinkHandler {
       options_.node_timeout_ms = settings->node_timeout_ms;
       links_->SetTimeouts(MakeLinksOptions(options_));
     }
+    if (const auto* meet = std::get_if<MeetCommand>(&command); meet != nullptr && meet->invites) {
+      done = [this, address = SocketAddress{meet->ip, meet->bus_port}, done = std::move(done)](OperatorReply reply) {
+        if (reply.kind != OperatorReply::Kind::kError) links_->admission().Invite(address, MonotonicMs());
+        done(std::move(reply));
+      };
+    }
     uint64_t request = ++last_request_;
     requests_.emplace(request, std::move(done));
     Feed(OperatorEvent{request, std::move(command)});
@@ -422,6 +433,7 @@ class BusThread : public Bus, private LinkHandler {
   void Publish(TopologyPtr topology) {
     published_ = true;
     links_->SetNodeId(topology->me().id());
+    links_->admission().SetTopology(topology);
     relay_->SetTopology(topology, MonotonicMs());
     timeline_.OnTopology(topology);
     UpdateStats();  // whoever sees the result of an election also sees it counted
@@ -433,6 +445,7 @@ class BusThread : public Bus, private LinkHandler {
   // ---- Set before the thread starts
   BusOptions options_;
   BusTrust trust_;  // then the bus thread's
+  const MemberKeyPtr member_key_;
   const BusCallbacks callbacks_;
   StateLock lock_;
   std::vector<Fd> listeners_;
@@ -492,9 +505,17 @@ absl::StatusOr<std::unique_ptr<Bus>> StartBus(const BusOptions& options, BusCall
   if (!listeners.ok()) return listeners.status();
   absl::StatusOr<BusTrust> trust = LoadTrust(options);
   if (!trust.ok()) return trust.status();
-  auto bus = std::make_unique<BusThread>(options, *std::move(trust), std::move(callbacks), *std::move(lock),
-                                         *std::move(listeners), bus_port,
-                                         factory(MakeEngineOptions(options, bus_port), *std::move(state)));
+  EngineOptions engine = MakeEngineOptions(options, bus_port);
+  MemberKeyPtr key = MemberKey::LoadOrGenerate(*state != nullptr ? (*state)->private_member_key() : "");
+  if (key != nullptr) {
+    engine.member_key = key->public_key();
+    engine.private_member_key = key->private_key();
+  }
+  LOG_IF(WARNING, key == nullptr && trust->secrets == nullptr)
+      << "OpenSSL does not provide X25519, so nodes can recognize each other only by cluster-secret: set one";
+  auto bus =
+      std::make_unique<BusThread>(options, *std::move(trust), std::move(key), std::move(callbacks), *std::move(lock),
+                                  *std::move(listeners), bus_port, factory(engine, *std::move(state)));
   if (absl::Status started = bus->Run(); !started.ok()) return started;
   return bus;
 }

@@ -123,7 +123,7 @@ absl::Status WriteWhole(int fd, const std::string& path, std::string_view bytes)
 absl::StatusOr<uint64_t> ReplaceStateFile(const std::string& path, uint32_t version, std::string payload, bool stamp) {
   // One writer at a time, by the lock: the name aside needs no randomness, and a left-over is overwritten.
   std::string aside = path + ".new";
-  Fd fd(open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+  Fd fd(open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640));  // it holds the private member key
   if (!fd) return absl::UnavailableError(Because("create", aside, errno));
   proto::NodeState addition;
   if (stamp) addition.set_file_created(FileCreated(aside));

@@ -45,7 +45,9 @@ absl::Status AccessControl::Start(const Config& config) {
   if (!renames.ok()) return renames.status();
   renames_ = *std::move(renames);
   Configure(config);
-  return Load(config);
+  if (absl::Status status = Load(config); !status.ok()) return status;
+  administrators_.RememberConfigured();
+  return absl::OkStatus();
 }
 
 void AccessControl::Configure(const Config& config) {
@@ -74,12 +76,14 @@ void AccessControl::Put(std::string_view name, UserRules rules, UserPtr recheck)
   UserPtr& user = users_[std::string(name)];
   if (user == nullptr) {
     user = std::make_shared<User>(std::string(name), next_id_++, std::move(rules));
+    administrators_.Update(*user);
     return;
   }
   user->MarkOutdated();
   if (recheck == nullptr) recheck = user->recheck();
   const uint64_t id = user->rules().enabled && !rules.enabled ? next_id_++ : user->id();
   user = std::make_shared<User>(user->name(), id, std::move(rules), user->version() + 1, std::move(recheck));
+  administrators_.Update(*user);
 }
 
 absl::Status AccessControl::SetUser(std::string_view name, Args rules) {
@@ -106,6 +110,7 @@ size_t AccessControl::DeleteUsers(Args names) {
     const auto found = users_.find(name);
     if (found == users_.end()) continue;
     found->second->MarkOutdated();
+    administrators_.Remove(found->first);
     users_.erase(found);
     ++deleted;
   }
@@ -116,6 +121,7 @@ void AccessControl::Update(UserDefinitions defined, const std::vector<std::strin
   const MutexLock lock(&mutex_);
   for (const std::string& name : deleted) {
     if (name == kDefaultUser) continue;
+    administrators_.Remove(name);
     if (const auto old = users_.extract(name)) old.mapped()->MarkOutdated();
   }
   while (!defined.empty()) {
@@ -149,6 +155,7 @@ absl::Status AccessControl::Load(const Config& config) {
   const MutexLock lock(&mutex_);
   std::erase_if(users_, [&](const auto& entry) {
     entry.second->MarkOutdated();
+    if (!defined->contains(entry.first)) administrators_.Remove(entry.first);
     return !defined->contains(entry.first);
   });
   for (auto& [name, rules] : *defined) Put(name, std::move(rules));

@@ -15,6 +15,7 @@
 
 #include "absl/status/status.h"
 #include "node/acl/acl_log.h"
+#include "node/acl/administrators.h"
 #include "node/acl/command_renames.h"
 #include "node/acl/user.h"
 #include "node/acl/user_definitions.h"
@@ -41,6 +42,7 @@ class AccessControl {
   void Configure(const Config& config);
 
   const CommandRenames& renames() const { return renames_; }
+  const Administrators& administrators() const { return administrators_; }
   AclLog& log() { return log_; }
   AclEnvironment environment() const { return {commands_, all_channels_.load(std::memory_order_relaxed)}; }
 
@@ -120,6 +122,7 @@ class AccessControl {
   const DescribeClient describe_client_;
   const UserPtr superuser_, member_;
   CommandRenames renames_;
+  Administrators administrators_{lookup_};
   std::atomic<bool> open_{false}, all_channels_{false};
   AclLog log_;
   mutable storage::Mutex file_mutex_;  // orders ACL SAVE and ACL LOAD

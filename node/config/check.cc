@@ -211,8 +211,8 @@ absl::Status CheckSharedState(const Config& c) {
   }
   if (HasClusterSecret(c) || c.tls_cluster) return absl::OkStatus();
   return BadConfig(
-      "'cluster-shared-state yes' without 'cluster-secret' or 'tls-cluster yes': anybody could join, and read or "
-      "change the users; set one of them on all nodes");
+      "'cluster-shared-state yes' without 'cluster-secret' or 'tls-cluster yes': replicas could not log in as "
+      "members after a password change; set one of them on all nodes");
 }
 
 }  // namespace

@@ -86,6 +86,7 @@ bus::BusCallbacks MakeBusCallbacks(const BusReceivers& node) {
     node.bus->WhenAttached([node, topology = std::move(topology)] { DistributeTopology(node, topology); });
   };
   callbacks.stop = ExitAsDuplicate;
+  callbacks.passwords = [node] { return node.shared->acl.administrators().passwords(); };
   callbacks.pubsub = &node.shared->broker.exchange();
   callbacks.promote = [node](uint64_t epoch, bool in_sync) {
     node.bus->WhenAttached([=] { node.replication->OnElected(epoch, in_sync); });

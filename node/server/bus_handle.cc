@@ -65,10 +65,4 @@ void BusHandle::Reconfigure(const Config& before, const Config& next) const {
   if (o.seeds != was.seeds) b->Submit(bus::SeedsCommand{o.seeds}, [](const bus::OperatorReply&) {});
 }
 
-void BusHandle::AnnounceMemberKey(std::string public_key) {
-  WhenAttached([this, public_key = std::move(public_key)] {
-    get()->Submit(bus::MemberKeyCommand{public_key}, [](const bus::OperatorReply&) {});
-  });
-}
-
 }  // namespace skein::node

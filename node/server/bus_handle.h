@@ -5,7 +5,6 @@
 #include <atomic>
 #include <functional>
 #include <memory>
-#include <string>
 #include <vector>
 
 #include "bus/api/topology.h"
@@ -33,8 +32,6 @@ class BusHandle {
 
   // Passes changed directives to the bus, if there is one.
   void Reconfigure(const Config& before, const Config& next) const;
-  // Announces this node's new member key, now or when the bus has started. An empty key withdraws it.
-  void AnnounceMemberKey(std::string public_key);
 
  private:
   std::atomic<bus::Bus*> bus_{nullptr};

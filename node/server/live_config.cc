@@ -4,7 +4,6 @@
 #include <memory>
 #include <string_view>
 
-#include "bus/tls/key_digest.h"
 #include "bus/tls/validity.h"
 #include "glog/logging.h"
 #include "node/api/refusals.h"
@@ -69,18 +68,6 @@ ConfigPtr ConfigWithLayout(const Config& config, DataShape layout) {
   return next;
 }
 
-// The key follows from that of the certificate, so the other nodes still know it after a restart.
-bus::MemberKeyPtr MemberKeyOf(const Config& config, const bus::TlsContextPtr& tls) {
-  if (!config.cluster_enabled || !config.tls_cluster || tls == nullptr) return nullptr;
-  bus::SecretKey seed;
-  bus::MemberKeyPtr key =
-      bus::DigestPrivateKey(*tls, "skein member key 1", &seed.bytes) ? bus::MemberKey::FromSeed(seed) : nullptr;
-  LOG_IF(WARNING, key == nullptr && !HasClusterSecret(config))
-      << "OpenSSL cannot derive an X25519 key from tls-key-file, so proxy-port needs cluster-secret, and replicas need "
-         "that or masterauth";
-  return key;
-}
-
 void LogNewAddresses(const Config& before, const Config& next) {
   LOG(INFO) << "accepting clients on " << Join(next.bind, " ") << ", port " << next.port << ", tls-port "
             << next.tls_port;
@@ -104,8 +91,6 @@ bool ChangesSnapshotUse(const Config& before, const Config& next) {
          (EffectiveSave(before).empty() && !EffectiveSave(next).empty());
 }
 
-std::string PublicKeyOf(const bus::MemberKeyPtr& key) { return key != nullptr ? key->public_key() : ""; }
-
 }  // namespace
 
 absl::Status LiveConfig::LoadCredentials() {
@@ -114,7 +99,6 @@ absl::Status LiveConfig::LoadCredentials() {
   if (!tls.ok()) return tls.status();
   absl::StatusOr<bus::SecretsPtr> secrets = bus::LoadSecrets(BusOptionsOf(*now));
   if (!secrets.ok()) return secrets.status();
-  credentials_.set_member_key(MemberKeyOf(*now, *tls));
   credentials_.set_tls(*std::move(tls));
   credentials_.set_secrets(*std::move(secrets));
   return absl::OkStatus();
@@ -135,10 +119,13 @@ void LiveConfig::UseCertificates(const Config& config, const bus::TlsContextPtr&
   credentials_.set_tls(tls);
   const bool concerns_bus = config.tls_cluster || loops_->config()->tls_cluster;
   if (bus::Bus* const b = bus_->get(); b != nullptr && concerns_bus) b->SetTls(config.tls_cluster ? tls : nullptr);
-  const bus::MemberKeyPtr key = MemberKeyOf(config, tls);
-  if (PublicKeyOf(key) == PublicKeyOf(credentials_.member_key())) return;
-  credentials_.set_member_key(key);
-  bus_->AnnounceMemberKey(PublicKeyOf(key));
+  credentials_.set_member_key(config.tls_cluster ? member_key_ : nullptr);
+}
+
+void LiveConfig::SetMemberKey(bus::MemberKeyPtr key) {
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  member_key_ = std::move(key);
+  credentials_.set_member_key(config()->tls_cluster ? member_key_ : nullptr);
 }
 
 void LiveConfig::Publish(const ConfigPtr& next) {

@@ -53,6 +53,8 @@ class LiveConfig final : public ConfigControl {
   absl::Status LoadCredentials();
   // Reads the files of the tls- directives again, for new connections.
   absl::Status ReloadCertificates();
+  // Takes the bus's key, which the client ports use with tls-cluster.
+  void SetMemberKey(bus::MemberKeyPtr key);
   const NodeCredentials& credentials() const { return credentials_; }
 
   // Claims the RDB file at startup, before any data is read.
@@ -102,7 +104,7 @@ class LiveConfig final : public ConfigControl {
   void Finish(Waiting change, bool apply);
 
   void Publish(const ConfigPtr& next) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
-  // Gives new certificates to the clients, the bus and the member key.
+  // Gives new certificates to the clients and the bus.
   void UseCertificates(const Config& config, const bus::TlsContextPtr& tls)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
   // Resets appendonly to no.
@@ -115,6 +117,7 @@ class LiveConfig final : public ConfigControl {
   storage::Mutex change_mutex_;  // held from reading the configuration until the next one is published
   std::list<Prepared> waiting_ ABSL_GUARDED_BY(change_mutex_);
   std::shared_ptr<storage::SnapshotClaim> snapshot_ ABSL_GUARDED_BY(change_mutex_);
+  bus::MemberKeyPtr member_key_ ABSL_GUARDED_BY(change_mutex_);
   NodeCredentials credentials_;
 };
 

@@ -157,12 +157,12 @@ absl::Status NodeImpl::JoinCluster(bool restored) {
       {&bus_, &startup_, &shared_, &loops_, &data_, replication_.get(), migrations_.get(), catalog_.get(), &*status_});
   bus::BusOptions bus_options = BusOptionsOf(*config());
   bus_options.restored = restored;
-  if (const bus::MemberKeyPtr key = credentials().member_key()) bus_options.member_key = key->public_key();
   // A node that automatically became a replica would lose its keys.
   bus_options.brings_data = startup_.loaded_keys() && bus_options.unsharded;
   if (startup_.loaded_keys() && !bus_options.unsharded) bus_options.form_primaries = 0;
   absl::StatusOr<std::unique_ptr<bus::Bus>> bus = options_.start_bus(bus_options, std::move(callbacks));
   if (!bus.ok()) return bus.status();
+  settings_.SetMemberKey((*bus)->member_key());
   bus_.Attach(*std::move(bus));
   return absl::OkStatus();
 }

@@ -12,6 +12,7 @@
 #include "bus/api/command.h"
 #include "bus/runtime/bus.h"
 #include "fmt/format.h"
+#include "node/acl/access_control.h"
 #include "node/api/database_choice.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
@@ -189,8 +190,9 @@ void ClusterMeet(Call& call) {
   if (port < 1 || port > 65535 || bus_port < 1 || bus_port > 65535) {
     return call.reply->Error(fmt::format("ERR Invalid node address specified: {}:{}", call.argv[2], call.argv[3]));
   }
-  AskEngine(call,
-            bus::MeetCommand{std::string(call.argv[2]), static_cast<uint16_t>(port), static_cast<uint16_t>(bus_port)});
+  const bool invites = call.node->acl()->administrators().Includes(*call.session->state().account);
+  AskEngine(call, bus::MeetCommand{std::string(call.argv[2]), static_cast<uint16_t>(port),
+                                   static_cast<uint16_t>(bus_port), invites});
 }
 
 void ClusterReplicate(Call& call) {

@@ -42,6 +42,10 @@ def test_the_files_of_a_node(make_node: Factory, tmp_path: pathlib.Path) -> None
         assert modes(path) <= {0o750, 0o640}, path
 
 
+def test_the_file_with_the_member_key(make_node: Factory) -> None:
+    assert modes(make_node().start().folder / "nodes.conf") == {0o640}
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 @pytest.mark.extras
 def test_what_root_writes_offline_belongs_to_the_folders_owner(make_node: Factory) -> None:

@@ -13,6 +13,7 @@ import resp
 from conftest import skein_only
 from support import clusters, doctor
 from support.bus_secret import ACCEPT, CHALLENGE, HELLO, MESSAGE, PROOF, STRANGER, Handshake, tagged
+from support.logins import log_in_as
 from support.waits import poll_until
 
 pytestmark = skein_only
@@ -231,6 +232,16 @@ def test_garbage_and_malformed_frames(plain):
             peer.say(frame(MESSAGE, failed(member), 8))
             poll_until(lambda: announced() == wanted, 10, node.cluster_info)
             peer.socket.close()
+
+
+def test_with_a_password_the_id_of_a_member_is_not_enough(make_node):
+    nodes = [make_node(requirepass="password") for _ in range(2)]
+    for node in nodes:
+        log_in_as(node, "default", "password")
+    node, member = clusters.form(nodes)
+    with Watch(nodes):
+        for claimed in (member.node_id(), STRANGER):
+            assert grows(node, "peer-has-no-key", lambda: Peer(node).say(hello(claimed)).rest()) == b""
 
 
 @pytest.mark.slow

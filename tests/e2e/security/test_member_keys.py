@@ -56,7 +56,7 @@ def await_copy(primary: harness.Node, replica: harness.Node, value: str) -> None
 
 @pytest.mark.slow
 @pytest.mark.parametrize("tls_replication", ["yes", "no"])
-def test_replicas_migrations_and_proxies_outlast_new_passwords_and_keys(
+def test_replicas_migrations_and_proxies_outlast_new_passwords_and_certificates(
         make_member: Factory, site: Site, tls_replication: str) -> None:
     nodes = [make_member(name, masterauth="old", tls_replication=tls_replication, proxy_port=harness.free_port())
              for name in ("first", "second", "replica")]
@@ -78,7 +78,7 @@ def test_replicas_migrations_and_proxies_outlast_new_passwords_and_keys(
     replica.terminate()
     site.issue("replica")
     replica.start()
-    await_copy(first, replica, "with new keys")
+    await_copy(first, replica, "with new certificates")
 
     with proxies.connect(replica) as client:
         client.call("AUTH", "new")
@@ -118,16 +118,21 @@ def test_a_certificate_of_the_same_authority_is_not_a_member(make_member: Factor
 def test_the_previous_release_replicates_through_an_upgrade_and_a_rollback(make_member: Factory, older: str) -> None:
     nodes = [make_member(name, masterauth="old", tls_replication="yes", binary=PREVIOUS if name == older else None)
              for name in ("primary", "replica")]
-    primary, replica = clusters.form(nodes, "P0")
+    primary, replica = clusters.start(nodes)
+    changed, other = (primary, replica) if older == "primary" else (replica, primary)
+    primary.take_all_slots()
+    clusters.meet(other, changed)  # A node admits one of the previous release only by invitation.
+    clusters.replicate(replica, primary)
     await_sharing(nodes)
     await_copy(primary, replica, "1")
 
     # A primary hands over to its replica when it stops, so the roles may change.
-    changed = primary if older == "primary" else replica
     for binary in (harness.BINARY, str(PREVIOUS)):
         changed.terminate()
         changed.binary = binary
         changed.start()
+        if binary == PREVIOUS:
+            other.call("CLUSTER", "MEET", "127.0.0.1", changed.port)
         await_that(lambda: any(map(linked, nodes)))
         primary, replica = sorted(nodes, key=linked)
         await_copy(primary, replica, binary)

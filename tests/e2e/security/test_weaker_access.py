@@ -27,6 +27,12 @@ def start(make_node: Factory, **directives: Any) -> harness.Node:
     return node.start()
 
 
+def invite(member: harness.Node, node: harness.Node) -> None:
+    """A node without the password cannot join by itself."""
+    clusters.introduce(member, [node])
+    clusters.await_whole([member, node])
+
+
 def refuses_to_follow(node: harness.Node) -> None:
     await_that(lambda: "access rules are weaker: its user" in str(node.call("CLUSTER", "EVENTS")), node.log_text)
     assert node.info("replication")["role"] == "master" and node.call("DBSIZE") == 0
@@ -39,7 +45,7 @@ def test_balancing_waits_for_the_password(make_node: Factory) -> None:
     source = start(make_node, cluster_bootstrap="yes", **balance, **PASSWORD)
     doctor.write_keys(source)
     new = start(make_node, **balance)
-    clusters.meet(new, source)
+    invite(source, new)
     await_that(lambda: last_error(source) or scaled.slots(new))
     assert "its user 'default' needs no password" in last_error(source) and not scaled.slots(new)
 
@@ -64,7 +70,7 @@ def test_a_drain_avoids_a_node_with_a_revoked_user(make_node: Factory) -> None:
 
 def test_the_doctor_does_not_offer_a_weaker_node_as_a_replica(make_node: Factory) -> None:
     primary, spare = start(make_node, cluster_bootstrap="yes", **PASSWORD), start(make_node)
-    clusters.meet(spare, primary)
+    invite(primary, spare)
     doctor.await_findings(primary, "weaker-access")
     assert b"NEW_HOST" in doctor.await_findings(primary, "no-replica")[0][b"commands"][0]
 
@@ -77,7 +83,7 @@ def test_a_weaker_spare_leaves_its_place_to_another(make_node: Factory) -> None:
     # The one with the lower ID has the first turn.
     weak, good = sorted((start(make_node, **shape) for _ in range(2)), key=harness.Node.node_id)
     good.call("CONFIG", "SET", "requirepass", "secret")
-    clusters.meet(weak, primary)
+    invite(primary, weak)
     refuses_to_follow(weak)
     clusters.meet(good, primary)
     await_that(lambda: linked(good), good.log_text)
