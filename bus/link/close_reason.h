@@ -211,7 +211,8 @@ constexpr const char* CloseReasonHint(CloseReason reason) {
       return "the peer closed the connection during the handshake: compare cluster-secret, tls-cluster and "
              "cluster-sharding on both, and see the peer's log";
     case CloseReason::kPeerHasNoTls:
-      return "this node has tls-cluster yes and the peer does not use TLS: set tls-cluster yes there";
+      return "this node has tls-cluster yes, the default with port 0, and the peer does not use TLS: give the address "
+             "of the peer to 'skein-admin config HOST:PORT set tls-cluster yes --save'";
     case CloseReason::kPeerHasTls:
       return "the peer speaks TLS and this node has tls-cluster no: set tls-cluster the same on both";
     case CloseReason::kTlsFailed:

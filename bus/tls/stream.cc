@@ -17,6 +17,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "bus/tls/context.h"
 #include "bus/tls/errors.h"
@@ -97,9 +98,12 @@ class StreamImpl final : public TlsStream {
   // What OpenSSL's result `rc` (of a call that did not succeed) means; 0 for a clean end of the stream.
   int Failure(int rc);
   int Fail(int code, std::string why);
+  // Returns why the server's certificate is not one for `server_name_`, or an empty string.
+  std::string NameMismatch() const;
 
   const std::shared_ptr<const TlsContextImpl> context_;
   const int fd_;
+  const std::string server_name_;
   SslPtr ssl_;
   bool wants_write_ = false;
   bool done_ = false;   // the handshake
@@ -138,6 +142,7 @@ StreamImpl::Borrow::~Borrow() {
 StreamImpl::StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Role role, const std::string& server_name)
     : context_(std::move(context)),
       fd_(fd),
+      server_name_(server_name),
       ssl_(SSL_new(role == Role::kDial || role == Role::kDialPeer ? context_->client() : context_->server())) {
   BIO* const bio = BIO_new(Method());
   CHECK(ssl_ != nullptr && bio != nullptr) << "out of memory";
@@ -318,6 +323,7 @@ int StreamImpl::Handshake() {
   Borrow borrow(this, 0);
   const int rc = SSL_do_handshake(ssl_.get());
   if (rc == 1) {
+    if (std::string mismatch = NameMismatch(); !mismatch.empty()) return Fail(-EPROTO, std::move(mismatch));
     done_ = true;
     return 0;
   }
@@ -455,15 +461,36 @@ std::vector<std::string> AlternativeNames(X509* certificate) {
   return out;
 }
 
+std::string CommonNameOf(X509* certificate) {
+  const X509_NAME* subject = X509_get_subject_name(certificate);
+  const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  return at < 0 ? std::string() : Utf8(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+}
+
+std::string StreamImpl::NameMismatch() const {
+  if (server_name_.empty()) return "";
+  X509* const theirs = SSL_get0_peer_certificate(ssl_.get());
+  if (theirs == nullptr) return "the server has no certificate";
+  const size_t size = server_name_.size() - (server_name_.ends_with('.') ? 1 : 0);
+  if (X509_check_host(theirs, server_name_.c_str(), size, 0, nullptr) == 1) return "";
+  // Servers often share one certificate, which names none of them.
+  X509* const own = SSL_CTX_get0_certificate(context_->server());
+  const std::string common_name = CommonNameOf(theirs);
+  const std::vector<std::string> names = AlternativeNames(theirs);
+  if (own != nullptr && (!common_name.empty() || !names.empty()) && common_name == CommonNameOf(own) &&
+      names == AlternativeNames(own)) {
+    return "";
+  }
+  return absl::StrCat("the server's certificate is for '", absl::CEscape(names.empty() ? common_name : names.front()),
+                      "', not for ", server_name_);
+}
+
 TlsPeer StreamImpl::peer() const {
   TlsPeer out;
   if (!done_) return out;
   const X509Ptr certificate(SSL_get1_peer_certificate(ssl_.get()));
   if (certificate == nullptr) return out;
-  const X509_NAME* subject = X509_get_subject_name(certificate.get());
-  if (const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); at >= 0) {
-    out.common_name = Utf8(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-  }
+  out.common_name = CommonNameOf(certificate.get());
   out.names = AlternativeNames(certificate.get());
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned int size = 0;

@@ -9,6 +9,7 @@
 #include "node/api/loop.h"
 #include "node/api/refusals.h"
 #include "node/api/session.h"
+#include "node/config/tls_only.h"
 #include "node/replication/wire/dialer.h"
 #include "node/util/clock.h"
 
@@ -64,6 +65,8 @@ absl::StatusOr<TunnelTarget> TunnelTarget::Of(const Call& call) {
     if (node.handshake || !(call.argv[2].empty() ? node.myself : IsNamedByAddress(node, call.argv[2]))) continue;
     if (node.port == 0 && !call.caller.tls)
       return absl::FailedPreconditionError("ERR That node requires TLS, so a tunnel to it needs proxy-tls yes");
+    if (node.tls_port == 0 && DialsOnlyTls(*call.config))
+      return absl::FailedPreconditionError(fmt::format("ERR No tunnel: {}", kMemberLacksTls));
     // A node that is alone does not know its address.
     return TunnelTarget{node.myself && node.ip().empty() ? "127.0.0.1" : node.ip(), node.client_port(call.caller.tls),
                         call.caller.tls && node.tls_port != 0};

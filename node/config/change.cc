@@ -6,6 +6,7 @@
 #include "node/config/check.h"
 #include "node/config/directives.h"
 #include "node/config/text.h"
+#include "node/config/tls_only.h"
 
 namespace skein::node {
 namespace {
@@ -42,7 +43,7 @@ ConfigPairs ConfigGet(const Config& config, const std::string& pattern) {
 absl::StatusOr<Config> ConfigSet(const Config& base, const ConfigPairs& pairs, std::string_view from) {
   // Names are looked at before values, so that a reply never depends on a value where the name is wrong already.
   std::vector<const Directive*> directives;
-  std::set<const Directive*> seen;
+  DirectiveSet seen;
   for (const auto& [name, value] : pairs) {
     const Directive* const d = FindDirective(name);
     if (d == nullptr ||
@@ -66,6 +67,9 @@ absl::StatusOr<Config> ConfigSet(const Config& base, const ConfigPairs& pairs, s
     return SetFailed("cluster-primaries", "a change from or to 0 needs a restart");
   }
   KeepBusPort(base, &config);
+  if (const absl::Status status = FollowClosedPort(base, seen, &config); !status.ok()) {
+    return SetFailed("port", std::string(status.message()));
+  }
   if (const absl::Status status = CheckCombinations(config); !status.ok()) {
     return SetFailed(pairs.back().first, std::string(status.message()));
   }
@@ -74,12 +78,15 @@ absl::StatusOr<Config> ConfigSet(const Config& base, const ConfigPairs& pairs, s
 
 Config RepeatConfigSet(const Config& current, const ConfigPairs& pairs, const Config& accepted) {
   Config config = current;
+  DirectiveSet given;
   for (const auto& [name, value] : pairs) {
     const Directive& directive = *FindDirective(name);
+    given.insert(&directive);
     ReplaceValue(directive, value, &config).IgnoreError();  // ConfigSet has parsed the same value
     if (directive.name == "dir") config.dir = accepted.dir;
   }
   KeepBusPort(current, &config);
+  FollowClosedPort(current, given, &config).IgnoreError();  // ConfigSet has checked this too
   return config;
 }
 

@@ -71,7 +71,8 @@ void AddNetwork(std::vector<Directive>* rows) {
           Integer("https-port", &Config::https_port, 0, 65535, kImmutable,
                   "TCP port that serves the same as http-port over TLS, with tls-cert-file; 0: none."),
           Bool("http-plain-logins", &Config::http_plain_logins, 0,
-               "Accept passwords for the console on http-port; no: only on https-port."),
+               "Accept passwords and show data in the console on http-port; no: only on https-port. With port 0, the "
+               "default is no."),
           Enum("http-data-access", &Config::http_data_access, {"no", "auto", "yes"}, 0,
                "Show keys, values and clients in the console; auto: only with a password or on localhost, and not if "
                "clients need certificates."),
@@ -355,7 +356,8 @@ void AddCluster(std::vector<Directive>* rows) {
                  "Shared secret that authenticates nodes, 16 to 1024 characters. Of several, the node uses the first "
                  "and accepts any, so add a new one last until all nodes have it."),
           Bool("tls-cluster", &Config::tls_cluster, 0,
-               "Use TLS on the cluster bus. Peers need a certificate from a trusted CA."),
+               "Use TLS on the cluster bus. Peers need a certificate from a trusted CA. With port 0, the default is "
+               "yes."),
           String("cluster-secret-file", &Config::cluster_secret_file, 0,
                  "File with the values of cluster-secret, one per line. Setting the directive again reloads it."),
           Custom("bus-io-threads", 0, ParseIoThreads, FormatIoThreads,

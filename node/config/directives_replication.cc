@@ -97,7 +97,8 @@ std::vector<Directive> ReplicationDirectives() {
                      "Of equally up-to-date replicas, the one with the lowest value is promoted (slave_priority in "
                      "INFO); 0: last, or never in an unsharded cluster."),
       ReplicationRow("tls-replication", "", Type::kBool, &Config::tls_replication,
-                     "Connect to the primary with TLS, presenting tls-client-cert-file if it asks for a certificate."),
+                     "Connect to the primary with TLS, presenting tls-client-cert-file if it asks for a certificate. "
+                     "With port 0 and a tls-port, the default is yes."),
   };
 }
 

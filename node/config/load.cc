@@ -20,49 +20,57 @@
 #include "node/config/old_names.h"
 #include "node/config/text.h"
 #include "node/config/text_files.h"
+#include "node/config/tls_only.h"
 
 namespace skein::node {
 namespace {
 
 constexpr int kIncludeDepth = 16;
 
+struct Loading {
+  Config* config;
+  DirectiveSet given = {};
+};
+
 absl::Status RefusedAt(std::string_view where, std::string_view why) {
   return absl::InvalidArgumentError(Cat(where, ": ", why));
 }
 
-absl::Status Load(std::string_view text, const std::string& name, int depth, Config* config);
+absl::Status Load(std::string_view text, const std::string& name, int depth, Loading* loading);
 
-absl::Status LoadFile(const std::string& path, std::string_view where, int depth, Config* config) {
+absl::Status LoadFile(const std::string& path, std::string_view where, int depth, Loading* loading) {
   const absl::StatusOr<std::string> text = ReadTextFile(path, "configuration file");
   if (absl::IsNotFound(text.status())) return RefusedAt(where, std::string(text.status().message()));
-  return text.ok() ? Load(*text, path, depth, config) : text.status();
+  return text.ok() ? Load(*text, path, depth, loading) : text.status();
 }
 
 // `include pattern`: a pattern that matches nothing is nothing; a plain name must exist. Relative to the working
 // folder.
-absl::Status Include(const std::vector<std::string>& words, const std::string& where, int depth, Config* config) {
+absl::Status Include(const std::vector<std::string>& words, const std::string& where, int depth, Loading* loading) {
   if (words.size() != 1) return RefusedAt(where, "'include' takes one file name or pattern");
   if (depth >= kIncludeDepth) {
     return RefusedAt(where, Cat("'include ", words[0], "' is nested deeper than ", kIncludeDepth,
                                 " files; does a file include itself?"));
   }
-  if (words[0].find_first_of("*?[") == std::string::npos) return LoadFile(words[0], where, depth + 1, config);
+  if (words[0].find_first_of("*?[") == std::string::npos) return LoadFile(words[0], where, depth + 1, loading);
   glob_t found;
   absl::Status status;
   if (glob(words[0].c_str(), 0, nullptr, &found) == 0) {
     for (size_t i = 0; i < found.gl_pathc && status.ok(); ++i) {
-      status = LoadFile(found.gl_pathv[i], where, depth + 1, config);
+      status = LoadFile(found.gl_pathv[i], where, depth + 1, loading);
     }
   }
   globfree(&found);
   return status;
 }
 
-absl::Status Apply(const std::vector<std::string>& line, const std::string& where, int depth, Config* config) {
+absl::Status Apply(const std::vector<std::string>& line, const std::string& where, int depth, Loading* loading) {
   const std::vector<std::string> words(line.begin() + 1, line.end());
-  if (SameName(line[0], "include")) return Include(words, where, depth, config);
+  if (SameName(line[0], "include")) return Include(words, where, depth, loading);
   const Directive* const directive = FindDirective(line[0]);
   if (directive == nullptr) return RefusedAt(where, UnknownDirective(line[0]));
+  loading->given.insert(directive);
+  Config* const config = loading->config;
   const absl::Status status = ApplyDirective(*directive, words, config);
   // The last word counts: what cannot be had is only refused if nothing behind it takes it back.
   const std::string name(directive->name);
@@ -77,7 +85,7 @@ absl::Status Apply(const std::vector<std::string>& line, const std::string& wher
   return absl::OkStatus();
 }
 
-absl::Status Load(std::string_view text, const std::string& name, int depth, Config* config) {
+absl::Status Load(std::string_view text, const std::string& name, int depth, Loading* loading) {
   size_t number = 0;
   for (std::string_view line : SplitLines(text)) {
     ++number;
@@ -87,7 +95,7 @@ absl::Status Load(std::string_view text, const std::string& name, int depth, Con
     const auto words = ReadWords(line);
     if (words && words->empty()) continue;
     const absl::Status status =
-        words ? Apply(*words, where, depth, config) : RefusedAt(where, "unbalanced quotes in configuration line");
+        words ? Apply(*words, where, depth, loading) : RefusedAt(where, "unbalanced quotes in configuration line");
     if (!status.ok()) return WithInvisibleCause(status, line);
   }
   return absl::OkStatus();
@@ -96,7 +104,8 @@ absl::Status Load(std::string_view text, const std::string& name, int depth, Con
 }  // namespace
 
 absl::Status LoadText(std::string_view text, const std::string& name, Config* config) {
-  return Load(text, name, 0, config);
+  Loading loading{config};
+  return Load(text, name, 0, &loading);
 }
 
 absl::Status FinishLoading(Config* config, std::vector<std::string>* warnings) {
@@ -121,19 +130,21 @@ absl::StatusOr<Config> LoadConfig(int argc, const char* const* argv, LoadMode* m
   if (!line.status.ok()) return line.status;
   Config config;
   if (line.mode == LoadMode::kHelp || line.mode == LoadMode::kVersion) return config;
+  Loading loading{&config};
   if (!line.file.empty()) {
-    if (absl::Status status = LoadFile(line.file, "command line", 0, &config); !status.ok()) return status;
+    if (absl::Status status = LoadFile(line.file, "command line", 0, &loading); !status.ok()) return status;
     char path[PATH_MAX];
     if (realpath(line.file.c_str(), path) != nullptr) config.config_file = path;
   }
   if (line.standard_input) {
     const absl::StatusOr<std::string> text = ReadText(std::cin, "standard input");
     if (!text.ok()) return text.status();
-    if (absl::Status status = Load(*text, "standard input", 0, &config); !status.ok()) return status;
+    if (absl::Status status = Load(*text, "standard input", 0, &loading); !status.ok()) return status;
   }
   for (const std::vector<std::string>& words : line.directives) {
-    if (absl::Status status = Apply(words, "command line", 0, &config); !status.ok()) return status;
+    if (absl::Status status = Apply(words, "command line", 0, &loading); !status.ok()) return status;
   }
+  ApplyTlsOnlyDefaults(config, loading.given, &config);
   if (absl::Status status = FinishLoading(&config, warnings); !status.ok()) return status;
   return config;
 }

@@ -16,6 +16,7 @@
 #include "node/config/load.h"
 #include "node/config/text.h"
 #include "node/config/text_files.h"
+#include "node/config/tls_only.h"
 
 namespace skein::node {
 namespace {
@@ -49,6 +50,7 @@ bool SaysTheSame(const Directive& d, const std::vector<std::string_view>& lines,
 // Adds what the text, read as a configuration, does not say; an included file may have said otherwise.
 absl::Status AddMissing(const std::string& name, const Config& config, std::string* text) {
   Config said;
+  ApplyTlsOnlyDefaults(config, {}, &said);
   if (absl::Status status = LoadText(*text, name, &said); !status.ok()) return status;
   std::string added;
   for (const Directive& d : Directives()) {

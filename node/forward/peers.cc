@@ -10,6 +10,7 @@
 #include "glog/logging.h"
 #include "node/acl/access_control.h"
 #include "node/api/refusals.h"
+#include "node/config/tls_only.h"
 #include "node/replication/wire/upstream.h"
 #include "node/shards/routing.h"
 
@@ -123,6 +124,10 @@ OutboundLink* Peers::Dial(bus::NodeIndex node) {
     Fail(peer, member.capabilities.Has(bus::Capability::kMemberKeys)
                    ? "it has not announced a member key: set tls-cluster yes there"
                    : "its release needs cluster-secret for proxy-port: upgrade it");
+    return nullptr;
+  }
+  if (to.has_value() && !to->tls && DialsOnlyTls(loop.config())) {
+    Fail(peer, kMemberLacksTls);
     return nullptr;
   }
   bus::TlsContextPtr tls = to.has_value() && to->tls ? context_->node->credentials().tls() : nullptr;

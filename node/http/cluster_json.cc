@@ -166,13 +166,27 @@ void Describe(const ClusterView& view, const bus::TopologyNode& node, const Cach
   json->End();
 }
 
-void AddSlow(const ClusterView& view, const proto::SlowCommand& slow, const std::string& id, Json* json) {
+struct SlowEntry {
+  const proto::SlowCommand* command;
+  const proto::NodeStatus* member;
+  const std::string* member_id;
+};
+
+// All users share the cached statuses, so this decides what each of them sees.
+void AddSlow(const ClusterView& view, const SlowEntry& entry, Json* json) {
+  const proto::SlowCommand& slow = *entry.command;
   json->Object();
-  json->Text("node", id);
+  json->Text("node", *entry.member_id);
   json->Number("unix_ms", slow.unix_seconds() * 1000);
   json->Number("micros", slow.micros());
-  json->Text("text", view.hides_arguments ? slow.text().substr(0, slow.text().find(' ')) : slow.text());
-  json->Text("client", view.hides_arguments ? "" : slow.client());
+  const bool own = *entry.member_id == view.cluster->me().id();
+  if (view.may_see_slow_log && view.may_see_slow_log(own ? nullptr : entry.member)) {
+    json->Text("text", slow.text());
+    json->Text("client", slow.client());
+  } else {
+    const std::string name = slow.text().substr(0, slow.text().find(' '));
+    json->Text("text", view.is_command && view.is_command(name) ? name : "(renamed command)");
+  }
   json->End();
 }
 
@@ -308,7 +322,7 @@ std::string ClusterJson(const ClusterView& view) {
   Json json;
   json.Object();
   AddCluster(view, &json);
-  std::vector<std::pair<const proto::SlowCommand*, const std::string*>> slow;
+  std::vector<SlowEntry> slow;
   json.Array("nodes");
   for (const bus::TopologyNode& node : view.cluster->nodes) {
     const CachedStatus* const cached = view.cached(node.id());
@@ -316,14 +330,16 @@ std::string ClusterJson(const ClusterView& view) {
     Describe(view, node, cached, &json);
     if (cached == nullptr) continue;
     // Newest first, because the sort below cannot order the commands of one second.
-    for (int i = cached->status.slow_size(); i-- > 0;) slow.emplace_back(&cached->status.slow(i), &node.id());
+    for (int i = cached->status.slow_size(); i-- > 0;) {
+      slow.push_back({&cached->status.slow(i), &cached->status, &node.id()});
+    }
   }
   json.End();
   std::stable_sort(slow.begin(), slow.end(),
-                   [](const auto& a, const auto& b) { return a.first->unix_seconds() > b.first->unix_seconds(); });
+                   [](const auto& a, const auto& b) { return a.command->unix_seconds() > b.command->unix_seconds(); });
   if (slow.size() > kMostSlow) slow.resize(kMostSlow);
   json.Array("slow");
-  for (const auto& [command, id] : slow) AddSlow(view, *command, *id, &json);
+  for (const SlowEntry& entry : slow) AddSlow(view, entry, &json);
   json.End();
   AddTimeline(view.events, &json);
   AddQuorum(view, &json);
@@ -344,7 +360,7 @@ std::string NodeJson(const ClusterView& view, const bus::TopologyNode& node, con
   json.End();
   json.Array("slow");
   for (int i = details == nullptr ? 0 : details->status.slow_size(); i-- > 0;) {
-    AddSlow(view, details->status.slow(i), node.id(), &json);
+    AddSlow(view, {&details->status.slow(i), &details->status, &node.id()}, &json);
   }
   json.End();
   AddEvents(node, details, &json);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "bus/api/topology.h"
 #include "bus/timeline/entry.h"
@@ -20,7 +21,9 @@ struct ClusterView {
   bus::timeline::Entries events;  // newest first
   std::string user;               // who is logged in
   uint32_t databases;
-  bool hides_arguments = false;  // of slow commands
+  // As in ConsoleUser and ConsoleAccess. Null means false.
+  std::function<bool(const proto::NodeStatus* member)> may_see_slow_log;
+  std::function<bool(std::string_view word)> is_command;
 };
 
 // A summary of each member, the latest slow commands of all members, and the timeline.

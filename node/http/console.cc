@@ -44,6 +44,18 @@ std::vector<std::string> MembersToAsk(const bus::Topology& cluster) {
   return ids;
 }
 
+// Changes of users and directives name the user and the address of the client that has made them.
+bus::timeline::Entries EventsFor(const ConsoleUser* reader, bus::timeline::Entries events) {
+  using bus::timeline::Section;
+  constexpr std::string_view kTimelineCommand[] = {"CLUSTER", "TIMELINE"};
+  if (reader != nullptr && reader->may_run(0, kTimelineCommand)) return events;
+  std::erase_if(events, [](const bus::timeline::EntryPtr& event) {
+    return event->section() == static_cast<uint32_t>(Section::kUsers) ||
+           event->section() == static_cast<uint32_t>(Section::kSettings);
+  });
+  return events;
+}
+
 struct BasicLogin {
   std::string user = "default", password = "";
 };
@@ -76,8 +88,10 @@ void Console::Tick() {
 
 bool Console::Has(std::string_view path) {
   return path == kCluster || path == kHistory || path.starts_with(kNodes) || path.starts_with(kMemberHistory) ||
-         FileAt(path) != nullptr;
+         IsFile(path);
 }
+
+bool Console::IsFile(std::string_view path) { return FileAt(path) != nullptr; }
 
 Console::Entry Console::Admit(const char* authorization, bool local) const {
   const ConsoleAccess access = sources_.access();
@@ -120,7 +134,8 @@ bool Console::Settled(std::string_view path) {
   return true;
 }
 
-std::optional<Console::Page> Console::Get(std::string_view path, const char* authorization) const {
+std::optional<Console::Page> Console::Get(std::string_view path, const char* authorization,
+                                          const ConsoleUser* reader) const {
   if (const ConsoleFile* const file = FileAt(path)) return Page{file->type, std::string(file->text)};
   const int64_t now = ReadMonoMs();
   const bus::TopologyPtr cluster = sources_.cluster();
@@ -133,10 +148,11 @@ std::optional<Console::Page> Console::Get(std::string_view path, const char* aut
   const ClusterView view{cluster.get(),
                          storage::WallClock(),
                          [this, now](const std::string& id) { return brief_.Find(id, now); },
-                         sources_.events(),
+                         EventsFor(reader, sources_.events()),
                          ParseBasicLogin(authorization).value_or(BasicLogin()).user,
                          sources_.databases(),
-                         sources_.access().hides_data};
+                         reader != nullptr ? reader->may_see_slow_log : nullptr,
+                         sources_.access().is_command};
   if (path == kCluster) return Page{kJsonType, ClusterJson(view)};
   const std::string_view id = NodeIn(path);
   for (const bus::TopologyNode& node : cluster->nodes) {

@@ -34,7 +34,8 @@ struct ConsoleAccess {
   // Returns PermissionDenied, with a message for the reader, unless this login may query data.
   std::function<absl::StatusOr<ConsoleUser>(std::string_view user, std::string_view password, bool local)> data_user =
       nullptr;
-  bool hides_data = false;  // http-data-access is no
+  // Whether a word is the original name of a command. A name from rename-command may be a secret.
+  std::function<bool(std::string_view word)> is_command = nullptr;
 };
 
 struct ConsoleSources {
@@ -62,6 +63,8 @@ class Console {
 
   // Whether the path is one of the console's.
   static bool Has(std::string_view path);
+  // Whether the path is a file of the page. These are the same on all nodes, and include the login form.
+  static bool IsFile(std::string_view path);
   // Applies the same rules as for clients: the credentials must be valid for AUTH, and in protected mode without a
   // password the request must be local. `authorization` is the HTTP Basic header, or null.
   enum class Entry : uint8_t { kOpen, kWantsPassword, kNotPermitted, kProtected };
@@ -73,8 +76,10 @@ class Console {
   static bool IsDirectHost(const char* header);
   // Requests the member statuses that the path needs. Returns true when no more responses are expected.
   bool Settled(std::string_view path);
-  // Renders the page from the statuses received so far. Returns nullopt for an unknown page or node.
-  std::optional<Page> Get(std::string_view path, const char* authorization = nullptr) const;
+  // Renders the page from the statuses received so far. Returns nullopt for an unknown page or node. `reader` is the
+  // result of DataUser. If it is null, the page contains nothing that clients have sent.
+  std::optional<Page> Get(std::string_view path, const char* authorization = nullptr,
+                          const ConsoleUser* reader = nullptr) const;
 
  private:
   const ConsoleSources sources_;

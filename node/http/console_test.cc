@@ -150,7 +150,11 @@ TEST(Console, TellsOfEachMemberWhatIsKnown) {
   slow->set_micros(7);
   for (const auto& [id, done] : site.members.asked) done(id == Id('a') ? status.SerializeAsString() : "");
   EXPECT_TRUE(site.console.Settled("/cluster.json"));
-  const std::string json = site.console.Get("/cluster.json")->body;
+  EXPECT_EQ(site.console.Get("/cluster.json")->body.find("i>"), std::string::npos) << "the argument";
+  ConsoleUser reader;
+  reader.may_run = [](uint32_t, std::span<const std::string_view>) { return true; };
+  reader.may_see_slow_log = [](const proto::NodeStatus*) { return true; };
+  const std::string json = site.console.Get("/cluster.json", nullptr, &reader)->body;
   EXPECT_NE(json.find("\"slots\":[0,100,200,300],\"says\":{\"name\":\"\\u003cb>\xef\xbf\xbd\""), std::string::npos);
   EXPECT_NE(json.find("\"primary\":\"" + Id('a') + "\""), std::string::npos);
   EXPECT_NE(json.find("\"slots\":[]}"), std::string::npos) << "a gap: " << json;

@@ -13,6 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "node/http/bounded_replies.h"
+#include "proto/bus.pb.h"
 
 namespace skein::node {
 
@@ -21,6 +22,9 @@ struct ConsoleUser {
   std::string name, password;
   std::function<bool(uint32_t db, std::span<const std::string_view> argv)> may_run;
   std::function<bool(uint32_t db, std::string_view key)> may_read;
+  // Whether the user may see the arguments and clients of all slow commands of the member with this status.
+  // Null stands for this node.
+  std::function<bool(const proto::NodeStatus* member)> may_see_slow_log = nullptr;
 };
 
 class DataQuery {

@@ -19,6 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/link/socket.h"
 #include "bus/util/file_reserve.h"
+#include "node/config/tls_only.h"
 #include "node/http/metrics.h"
 #include "node/util/clock.h"
 #include "node/util/poll_or_pause.h"
@@ -92,9 +93,9 @@ unsigned HttpStatusOf(const absl::Status& error) {
 }
 
 std::string PlainLoginRefusal(uint16_t https_port) {
-  return absl::StrCat("this port accepts no passwords (http-plain-logins no); ",
-                      https_port == 0 ? std::string("set https-port to use the console\n")
-                                      : absl::StrCat("open the console with https:// on port ", https_port, "\n"));
+  return absl::StrCat("this port accepts no passwords and shows no data, because http-plain-logins is no; ",
+                      https_port == 0 ? std::string("set https-port to use the console")
+                                      : absl::StrCat("open the console with https:// on port ", https_port));
 }
 
 // "ok", or why not.
@@ -157,7 +158,9 @@ class HttpServer::Callbacks {
     if (answer.console) {
       for (const auto& [name, value] : kConsoleHeaders) MHD_add_response_header(response, name, value);
     }
-    if (answer.status == MHD_HTTP_UNAUTHORIZED) {
+    // The page has its own form. A browser would keep a password that it has asked for, so nobody could log out.
+    if (answer.status == MHD_HTTP_UNAUTHORIZED &&
+        RequestValue(connection, MHD_HEADER_KIND, "X-Requested-With").empty()) {
       MHD_add_response_header(response, "WWW-Authenticate", R"(Basic realm="Skein", charset="UTF-8")");
     }
     const MHD_Result queued = MHD_queue_response(connection, answer.status, response);
@@ -191,19 +194,28 @@ std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, s
     return Answer{MHD_HTTP_NOT_FOUND, kText,
                   "not found; the available paths are /livez, /readyz, /primary, /metrics and / (the console)\n"};
   }
-  if (std::optional<Answer> refusal = Refusal(connection)) return refusal;
+  const bool is_file = Console::IsFile(path);
+  std::optional<Answer> refusal = Refusal(connection);
+  if (refusal.has_value() && !(is_file && refusal->status == MHD_HTTP_UNAUTHORIZED)) return refusal;
   if (*request == nullptr && !console_.Settled(path)) return Suspend(connection, path, kConsoleMs, request);
-  std::optional<Console::Page> page = console_.Get(path, AuthorizationOf(connection));
+  absl::StatusOr<ConsoleUser> reader;
+  if (!is_file) reader = DataUser(connection);
+  std::optional<Console::Page> page = console_.Get(path, AuthorizationOf(connection), reader.ok() ? &*reader : nullptr);
   if (!page.has_value()) return Answer{MHD_HTTP_NOT_FOUND, kText, "unknown node\n", true};
   return Answer{MHD_HTTP_OK, page->type, std::move(page->body), true};
 }
 
-bool HttpServer::AcceptsLogins(MHD_Connection* connection) const {
+bool HttpServer::CarriesSecrets(MHD_Connection* connection) const {
   return sources_.plain_logins() || TlsRelays::IsRelayed(DescriptorOf(connection));
 }
 
+absl::StatusOr<ConsoleUser> HttpServer::DataUser(MHD_Connection* connection) const {
+  if (!CarriesSecrets(connection)) return absl::PermissionDeniedError(PlainLoginRefusal(sources_.https_port));
+  return console_.DataUser(AuthorizationOf(connection), IsLocalRequest(connection));
+}
+
 const char* HttpServer::AuthorizationOf(MHD_Connection* connection) const {
-  if (!AcceptsLogins(connection)) return nullptr;
+  if (!CarriesSecrets(connection)) return nullptr;
   return MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Authorization");
 }
 
@@ -212,13 +224,13 @@ std::optional<HttpServer::Answer> HttpServer::Refusal(MHD_Connection* connection
     case Console::Entry::kOpen:
       break;
     case Console::Entry::kWantsPassword:
-      if (!AcceptsLogins(connection))
-        return Answer{MHD_HTTP_FORBIDDEN, kText, PlainLoginRefusal(sources_.https_port), true};
-      return Answer{MHD_HTTP_UNAUTHORIZED, kText, "log in as an ACL user of this node, such as 'default'\n", true};
+      if (!CarriesSecrets(connection))
+        return Answer{MHD_HTTP_FORBIDDEN, kText, PlainLoginRefusal(sources_.https_port) + "\n", true};
+      return Answer{MHD_HTTP_UNAUTHORIZED, kText, "The user name or the password is wrong or missing.\n", true};
     case Console::Entry::kNotPermitted:
       // Not 403, after which a browser would never ask for another user.
-      return Answer{MHD_HTTP_UNAUTHORIZED, kText,
-                    "the console needs a user who may run INFO, SLOWLOG GET and CLUSTER NODES\n", true};
+      return Answer{MHD_HTTP_UNAUTHORIZED, kText, "The console needs a user who may run INFO and CLUSTER NODES.\n",
+                    true};
     case Console::Entry::kProtected:
       return Answer{MHD_HTTP_FORBIDDEN, kText,
                     "this node is in protected mode: without a password, the console accepts only local requests "
@@ -249,7 +261,7 @@ absl::StatusOr<std::unique_ptr<QueryConnection>> HttpServer::StartQuery(MHD_Conn
   if (RequestValue(connection, MHD_HEADER_KIND, "Content-Type") != "application/x-resp") {
     return absl::InvalidArgumentError("the Content-Type must be application/x-resp");
   }
-  absl::StatusOr<ConsoleUser> user = console_.DataUser(AuthorizationOf(connection), IsLocalRequest(connection));
+  absl::StatusOr<ConsoleUser> user = DataUser(connection);
   if (!user.ok()) return user.status();
   uint32_t db = 0, offset = 0;
   if (!absl::SimpleAtoi(RequestValue(connection, MHD_GET_ARGUMENT_KIND, "db", "0"), &db) ||
@@ -267,6 +279,7 @@ absl::StatusOr<std::unique_ptr<QueryConnection>> HttpServer::StartQuery(MHD_Conn
   absl::StatusOr<DataQuery> query = DataQuery::Parse(body, db, offset, *std::move(user));
   if (!query.ok()) return query.status();
   if (member->myself) return std::make_unique<QueryConnection>(*std::move(query), sources_.serve_client);
+  if (member->tls_port == 0 && sources_.dials_only_tls()) return absl::UnavailableError(kMemberLacksTls);
   return std::make_unique<QueryConnection>(*std::move(query), *member, sources_.tls());
 }
 

@@ -39,6 +39,7 @@ struct HttpSources {
   std::function<absl::Status()> alive, ready, primary;
   std::function<bus::TlsContextPtr()> tls;  // the current certificates; never null with https-port
   std::function<bool()> plain_logins;       // http-plain-logins
+  std::function<bool()> dials_only_tls;     // whether a query may not use the plain port of a member
   uint16_t https_port = 0;
   std::function<bool()> has_cluster_info;  // If false, sending CLUSTER INFO would add to errorstats.
   OwnQuery::Serve serve;
@@ -93,7 +94,10 @@ class HttpServer {
   void PollQuery();
   // The Authorization header, or null if there is none or the port accepts no passwords.
   const char* AuthorizationOf(MHD_Connection* connection) const;
-  bool AcceptsLogins(MHD_Connection* connection) const;
+  // Whether passwords and data may travel on this connection.
+  bool CarriesSecrets(MHD_Connection* connection) const;
+  // The user whose rights decide which data the response may contain, or why it may contain none.
+  absl::StatusOr<ConsoleUser> DataUser(MHD_Connection* connection) const;
   // Returns nullopt if the request may use the console.
   std::optional<Answer> Refusal(MHD_Connection* connection) const;
   absl::StatusOr<std::unique_ptr<QueryConnection>> StartQuery(MHD_Connection* connection, std::string_view body) const;

@@ -9,6 +9,7 @@
 
 #include "node/api/migrate_words.h"
 #include "node/api/refusals.h"
+#include "node/config/tls_only.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/migrate_worker.h"
 #include "node/replication/loop_replication.h"
@@ -74,6 +75,8 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
   if (member != nullptr ? IsTlsPort(parcel->target, *member) : loop.config().tls_cluster) {
     parcel->target.tls = node.credentials().tls();
     if (parcel->target.tls == nullptr) return "ERR the target speaks TLS, and this node has no certificates";
+  } else if (member != nullptr && DialsOnlyTls(loop.config())) {
+    return "ERR this node sends nothing unencrypted because its port is 0: give the TLS port of the target";
   }
   const Args credentials = argv.subspan(words.first_credential, words.credentials);
   parcel->credentials.assign(credentials.begin(), credentials.end());

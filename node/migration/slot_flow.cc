@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "node/catalog/member_login.h"
+#include "node/config/tls_only.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
 #include "node/replication/host.h"
@@ -71,6 +72,7 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   const bus::TopologyNode* const peer = FindMember(*topology, request.to_id);
   const std::optional<Upstream> to = peer == nullptr ? std::nullopt : UpstreamOf(*peer, node.config()->tls_replication);
   if (!to.has_value()) return absl::NotFoundError("the other node has no address");
+  if (!to->tls && DialsOnlyTls(*node.config())) return absl::FailedPreconditionError(kMemberLacksTls);
   const bus::TlsContextPtr tls = to->tls ? node.credentials().tls() : nullptr;
   if (to->tls && tls == nullptr) return absl::FailedPreconditionError("there are no certificates for TLS");
   absl::StatusOr<TargetLink> link = TargetLink::Dial({to->host, std::to_string(to->port), tls}, worker_->patience());

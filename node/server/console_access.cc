@@ -10,10 +10,26 @@
 namespace skein::node {
 namespace {
 
+bool MayRunInDatabase0(const User& user, const std::vector<std::string_view>& argv) {
+  return !user.Check(*FindCommand(argv), argv, 0);
+}
+
 // The console shows what these commands return.
 bool MayUseConsole(const User& user) {
-  const std::vector<std::string_view> commands[] = {{"info"}, {"slowlog", "get"}, {"cluster", "nodes"}};
-  return std::ranges::none_of(commands, [&](Args argv) { return bool{user.Check(*FindCommand(argv), argv, 0)}; });
+  return MayRunInDatabase0(user, {"info"}) && MayRunInDatabase0(user, {"cluster", "nodes"});
+}
+
+// The slow log has the commands of all users, with any key or channel.
+bool MaySeeWholeSlowLog(const User& user) {
+  return MayRunInDatabase0(user, {"slowlog", "get"}) && user.AllowsChannel("*", /*is_pattern=*/true) &&
+         std::ranges::any_of(user.rules().selectors, &Selector::ReadsEverything);
+}
+
+// Whether the member has the same user, with the same passwords and permissions. Nodes need not share their users.
+bool HasSameUser(const proto::NodeStatus& member, const User& user) {
+  return std::ranges::any_of(member.access().user(), [&user](const proto::AccessRules::User& theirs) {
+    return theirs.name() == user.name() && theirs.digest() == user.digests().whole;
+  });
 }
 
 bool ConsoleIsOpen(const AccessControl& acl) { return acl.open() && MayUseConsole(*acl.Find(kDefaultUser)); }
@@ -39,7 +55,10 @@ ConsoleUser ConsoleUserOf(const UserPtr& user, std::string_view password) {
   };
   // A user without a password accepts any, so passing it on would let a stranger try passwords on other nodes.
   return {user->name(), std::string(user->rules().nopass ? "" : password), may_run,
-          [user](uint32_t db, std::string_view key) { return user->AllowsReading(db, key); }};
+          [user](uint32_t db, std::string_view key) { return user->AllowsReading(db, key); },
+          [user](const proto::NodeStatus* member) {
+            return MaySeeWholeSlowLog(*user) && (member == nullptr || HasSameUser(*member, *user));
+          }};
 }
 
 }  // namespace
@@ -59,7 +78,8 @@ ConsoleAccess ConsoleAccessOf(AccessControl* acl, const Config& config) {
     if (refusal != nullptr) return absl::PermissionDeniedError(refusal);
     return ConsoleUserOf(user, password);
   };
-  return {ConsoleIsOpen(*acl), config.protected_mode, log_in, data_user, config.http_data_access == "no"};
+  const auto is_command = [](std::string_view word) { return FindCommand(Args(&word, 1)) != nullptr; };
+  return {ConsoleIsOpen(*acl), config.protected_mode, log_in, data_user, is_command};
 }
 
 bool ExposesPasswords(const AccessControl& acl, const Config& config) {

@@ -8,6 +8,7 @@
 #include "bus/timeline/query.h"
 #include "bus/timeline/service.h"
 #include "node/config/start.h"
+#include "node/config/tls_only.h"
 #include "node/net/listen_socket.h"
 #include "node/server/console_access.h"
 #include "storage/folder/ownership.h"
@@ -34,6 +35,7 @@ HttpSources MakeHttpSources(const ReplicationHost* node, const LoopGroup* loops,
   };
   sources.tls = [node] { return node->credentials().tls(); };
   sources.plain_logins = [node] { return node->config()->http_plain_logins; };
+  sources.dials_only_tls = [node] { return DialsOnlyTls(*node->config()); };
   sources.https_port = node->config()->https_port;
   sources.has_cluster_info = [node] { return node->bus() != nullptr && !node->starting() && !node->loading().loading; };
   sources.serve = [loops](int fd) { ServeHttpQuery(loops->at(0), fd, /*internal=*/true); };

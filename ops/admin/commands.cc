@@ -28,7 +28,8 @@ std::string Overview(const std::vector<Command>& commands) {
   std::string text =
       "Usage: skein-admin COMMAND ARGUMENTS [options]\n\n"
       "Inspects and changes a Skein cluster. HOST:PORT is any of its nodes; the others must be reachable at the\n"
-      "addresses that CLUSTER NODES shows. Password, user and TLS options are those of redis-cli.\n"
+      "addresses that CLUSTER NODES shows. Password, user and TLS options are those of redis-cli,\n"
+      "but the names in certificates are verified too.\n"
       "Except with drain, HOST:PORT may be several addresses, separated by commas.\n\n"
       "Commands:\n";
   for (const Command& command : commands) text += fmt::format("  {:<12}{}\n", command.name, command.summary);

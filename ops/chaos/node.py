@@ -22,6 +22,7 @@ class Access:
 
     login: tuple[str, ...] = dataclasses.field(default=(), repr=False)  # the arguments of AUTH
     tls: ssl.SSLContext | None = None
+    names: tuple[str, ...] = ()  # that a certificate may have instead of the node's address
 
 
 @dataclasses.dataclass(frozen=True)
@@ -67,7 +68,7 @@ class Node:
         return self.name
 
     def client(self, timeout: float = 10) -> resp.Client:
-        client = Connection(self.address, timeout, self.access.tls)
+        client = Connection(self.address, timeout, self.access.tls, self.access.names)
         try:
             if self.access.login:
                 client.call("AUTH", *self.access.login)

@@ -33,7 +33,7 @@ ONLY_FOR = {
     ("local",): ("node", "upgrade_from", "primaries", "replicas", "shards", "fsync", "write_commit", "set", "network",
                  "faulty_disk", "idle", "keep", "zoo", "suite", "unsharded", "witness", "proxy", "search"),
     ("cluster",): (*(action + "_command" for action in user_commands.ACTIONS), "command_timeout"),
-    ("cluster", "containers", "pods"): ("user", "cacert", "cert", "key", "clean_up"),
+    ("cluster", "containers", "pods"): ("user", "cacert", "cert", "key", "tls_name", "clean_up"),
     ("containers", "pods"): ("port",),
     ("containers",): ("engine",), ("pods",): ("kubectl", "context", "selector", "direct")}
 
@@ -147,6 +147,8 @@ def _add_running(add: Callable[..., object], add_one_of: Callable[..., object]) 
     add("--user", help="ACL user; the password is read from REDISCLI_AUTH")
     for name, words in (("cacert", "CA certificate"), ("cert", "client certificate"), ("key", "private key")):
         add("--" + name, type=_input, metavar="FILE", help="with --tls: " + words)
+    add("--tls-name", action="append", metavar="NAME",
+        help="with --tls: accept certificates for this name, or for any with '*', besides a node's address")
 
 
 def _add_commands(add: Callable[..., object]) -> None:
@@ -174,8 +176,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
                 parser.error("--%s is only for %s" % (
                     options.network if name == "network" else name.replace("_", "-"),
                     " or ".join("a local cluster" if one == "local" else "--" + one for one in targets)))
-    if (options.cacert or options.cert) and not options.tls or options.key and not options.cert:
-        parser.error("--cacert and --cert need --tls, and --key needs --cert")
+    if (options.cacert or options.cert or options.tls_name) and not options.tls or options.key and not options.cert:
+        parser.error("--cacert, --cert and --tls-name need --tls, and --key needs --cert")
     commands = user_commands.given(options)
     for action, reverse in user_commands.UNDONE_BY.items():
         if action in commands and reverse not in commands:

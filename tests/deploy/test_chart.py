@@ -189,7 +189,7 @@ def test_ordinary_values_are_accepted(helm: Helm, tmp_path: pathlib.Path, text: 
 
 def test_the_examples_of_the_readme(helm: Helm, tmp_path: pathlib.Path) -> None:
     production, parent, role, standby = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.DOTALL)
-    for example, expected in (production, "--http-plain-logins=no"), (role, "serviceAccountName"):
+    for example, expected in (production, "--https-port=9122"), (role, "serviceAccountName"):
         (tmp_path / "values.yaml").write_text(example)
         done = helm("template", "kv", str(CHART), "--values", str(tmp_path / "values.yaml"))
         assert expected in done.stdout and "kind: CronJob" in done.stdout, done.stderr
@@ -356,6 +356,20 @@ def test_one_follower_keeps_running(render: Render) -> None:
     assert "--to-time=2026-03-02T04:00:00Z" in job["containers"][0]["args"]
     assert {"name": "scratch", "mountPath": "/var/tmp"} in job["containers"][0]["volumeMounts"]
     assert {"name": "scratch", "emptyDir": {}} in job["volumes"]
+
+
+@pytest.mark.parametrize("value, arguments", [("null", []), ("true", ["yes"]), ("false", ["no"])])
+def test_plain_logins_are_left_to_the_node_unless_set(render: Render, value: str, arguments: list[str]) -> None:
+    objects = render("tls.enabled=true", "tls.secretName=kv-tls", "https.plainLogins=" + value)
+    assert re.findall(r"--http-plain-logins=(\w+)", str(of(objects, "StatefulSet"))) == arguments
+
+
+def test_the_link_of_a_standby_knows_the_names_of_both_certificates(render: Render) -> None:
+    objects = render(*SETS["standby"], "tls.enabled=true", "tls.secretName=kv-tls", "standby.serverName=kv.east")
+    link = next(one for one in of(objects, "Deployment") if one["metadata"]["name"] == "kv-skein-standby")
+    arguments = link["spec"]["template"]["spec"]["containers"][0]["args"]
+    assert "--source-sni=kv.east" in arguments
+    assert any(re.fullmatch(r"--sni=node\.kv-skein-nodes\.[^.]+\.svc\.cluster\.local", word) for word in arguments)
 
 
 def test_the_link_of_a_standby_reaches_both_clusters(render: Render) -> None:

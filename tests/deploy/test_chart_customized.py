@@ -128,7 +128,7 @@ def test_logins_need_https(release: Release, tmp_path: pathlib.Path) -> None:
                                                     password=password))
 
     use_certificate(release, tmp_path, 1)
-    release.install(*ONE_POD, "tls.enabled=true", "tls.secretName=kv-tls", "https.plainLogins=false", *ANY_USER)
+    release.install(*ONE_POD, "tls.enabled=true", "tls.secretName=kv-tls", *ANY_USER)
     assert "skein_info" in fetch("https://%s:9122/metrics") and "skein_info" in fetch("http://%s:9121/metrics")
     assert "kv-skein-0" in fetch("https://%s:9122/cluster.json", release.access.password)
     with pytest.raises(ConnectionError, match="Error 401"):

@@ -26,6 +26,7 @@ def test_the_link_follows_and_reverses(make_namespace: Callable[[], Namespace], 
     west.namespace.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "east-link"},
                           "stringData": {"password": "word", "ca.crt": (tmp_path / "ca.crt").read_text()}})
     west.install(*BOTH, "primaries=1", "standby.user=link", "standby.secretName=east-link",
+                 "standby.serverName=kv-skein",
                  "standby.source=kv-skein-proxy.%s.svc.cluster.local:6379" % east.namespace.name)
     wait_for("the first copy", lambda: west.readable(100) == 100)
     west.namespace.helm("test", west.name)

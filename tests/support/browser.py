@@ -1,11 +1,14 @@
 """The console in Chromium."""
 
 import base64
+import contextlib
 import http.client
+import json
 from typing import Any, Callable, Iterator
 
 import pytest
 
+import resp
 from local_cluster import chromium as headless
 from support import harness
 from support.waits import poll_until
@@ -15,7 +18,7 @@ NEEDS_CHROMIUM = [pytest.mark.extras,
                   pytest.mark.skipif(not headless.is_installed(),
                                      reason="Chromium is not installed: run ops/install full")]
 # The arguments of ACL SETUSER for a user who may open the console, and nothing else.
-VIEWER = ("viewer", "on", ">pw", "+info", "+slowlog|get", "+cluster|nodes")
+VIEWER = ("viewer", "on", ">pw", "+info", "+cluster|nodes")
 
 
 @pytest.fixture(scope="session")
@@ -31,7 +34,16 @@ class Page:
         self.driver = driver
         driver.get("about:blank")  # or another hash of the same page would only be a move in it
         driver.get_log("browser")
-        driver.get("http://%s127.0.0.1:%d/#/%s" % (login, node.directives["http_port"], view))
+        driver.get("http://127.0.0.1:%d/#/%s" % (node.directives["http_port"], view))
+        if login:
+            self.log_in(login)
+
+    def log_in(self, login: str) -> None:
+        """Submits the login form with USER:PASSWORD."""
+        self.await_that(lambda: self.texts(".login"))
+        user, _, password = login.partition(":")
+        self.find("#user").send_keys(user)
+        self.find("#password").send_keys(password + "\n")
 
     def texts(self, selector: str) -> list[str]:
         """What is to be read in all elements of a kind."""
@@ -106,3 +118,27 @@ def get(node: harness.Node, path: str, login: str = "") -> tuple[int, http.clien
         return response.status, response.headers, response.read().decode()
     finally:
         connection.close()
+
+
+def decoded(reply: Any) -> Any:
+    if isinstance(reply, list):
+        return [decoded(one) for one in reply]
+    return base64.b64decode(reply) if isinstance(reply, str) else reply
+
+
+def own_id(node: harness.Node, login: str = "") -> str:
+    return json.loads(get(node, "/cluster.json", login)[2])["self"]
+
+
+def query(node: harness.Node, *commands: tuple, target: str = "", login: str = "", options: str = "",
+          headers: dict[str, str] | None = None) -> tuple[int, Any]:
+    """Returns the status, and the replies or else the message."""
+    headers = {"Content-Type": "application/x-resp", **(headers or {})}
+    if login:
+        headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
+    path = "/query?node=%s%s" % (target or own_id(node, login), options)
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.directives["http_port"], PATIENCE)) as link:
+        link.request("POST", path, b"".join(resp.encode(*command) for command in commands), headers)
+        response = link.getresponse()
+        body = response.read().decode()
+    return response.status, decoded(json.loads(body)) if response.status == 200 else body

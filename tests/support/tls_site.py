@@ -13,7 +13,7 @@ class Site:
         self.folder.mkdir(parents=True, exist_ok=True)
         self._openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", self.path("ca.key"), "-out",
                       self.path("ca.crt"), "-subj", "/CN=" + authority, "-days", "2")
-        self.issue("node")
+        self.issue("node", alternative_names="IP:127.0.0.1,DNS:localhost")
         self.issue("client")
 
     def path(self, name):

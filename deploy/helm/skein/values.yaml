@@ -120,6 +120,7 @@ standby:
   user: ""             # the link's user there; "": default
   secretName: ""       # a Secret with that user's `password`, and the source's `ca.crt`
   tls: true            # whether the source uses TLS
+  serverName: ""       # a name in the source's certificate, if the host of `source` is not one
   clientCertificate: false  # whether that Secret also has `tls.crt` and `tls.key` for the link
 
 # ---- The node
@@ -174,7 +175,7 @@ tls:
 # The console and /metrics over TLS, on port 9122.
 https:
   enabled: null        # true, false, or null: with tls.enabled
-  plainLogins: true    # false: the plain port 9121 takes no password; probes and scrapers still work
+  plainLogins: null    # whether the plain port 9121 takes passwords and shows data; null: only without tls.enabled
 
 # Running nodes pick up changed Secrets: passwords, users, the cluster secret and certificates. Adds the containers
 # `secrets` and `reload` to each pod.

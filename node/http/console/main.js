@@ -10,10 +10,11 @@ import { headline } from "./health.js";
 import { load, record } from "./history.js";
 import { hotKeysView } from "./hot_keys.js";
 import { keysView } from "./keys.js";
+import { endLogin, hasLogin, loginForm, logOutButton, takeNotice } from "./login.js";
 import { memoryView } from "./memory.js";
 import { nodeView } from "./node.js";
 import { overview } from "./overview.js";
-import { ask, explain } from "./query.js";
+import { ask, explain, HttpError, UNAUTHORIZED } from "./query.js";
 import { searchView } from "./search.js";
 import { commandTables } from "./traffic.js";
 
@@ -29,6 +30,8 @@ const state = {
   historyLoaded: -Infinity,
   heard: performance.now(),
   failed: "",
+  /** While this is set, the page sends no request. */
+  loggedOut: false,
 };
 
 /** @type {Record<string, {tab?: string, draw: (cluster: Cluster, id: string) => (Element | null)[]}>} */
@@ -54,17 +57,21 @@ const chosen = () => (route().view === "nodes" ? route().id : "");
 
 // ---- What is shown -------------------------------------------------------------------------------------------------
 
+const brand = () => h("a", { class: "brand", href: "#/" },
+  h("img", { src: "icon.svg", alt: "", width: 22, height: 22 }), "Skein");
+
 /** @param {Cluster} cluster */
 function bar(cluster) {
   const self = member(cluster, cluster.self);
   const silent = performance.now() - state.heard;
   const [look, words] = state.failed ? ["", "The cluster's state is unknown"] : headline(cluster);
   return h("header", { id: "top", class: state.failed ? "lost" : "" },
-    h("a", { class: "brand", href: "#/" }, h("img", { src: "icon.svg", alt: "", width: 22, height: 22 }), "Skein"),
+    brand(),
     h("p", { class: `health ${look}`, role: "status" }, words),
     h("p", { class: "from" }, state.failed
       ? `No response for ${duration(silent)}: ${state.failed}`
       : ["as seen by ", self ? title(self) : "this node", cluster.user && ` · user ${cluster.user}`]),
+    logOutButton(),
     h("nav", {}, Object.entries(VIEWS).map(([view, { tab }]) =>
       tab && h("a", { href: `#/${view}`, "aria-current": view === route().view && "page" }, tab))));
 }
@@ -72,7 +79,7 @@ function bar(cluster) {
 function show() {
   const { cluster } = state;
   const main = document.querySelector("main"), top = document.querySelector("#top");
-  if (!main || !top || (!cluster && !state.failed)) return;
+  if (!main || !top || state.loggedOut || (!cluster && !state.failed)) return;
   if (!cluster) return main.replaceChildren(h("p", { class: "quiet" }, `Cannot load the cluster status: ${state.failed}.`));
   morph(top, bar(cluster));
   const { view, id } = route();
@@ -81,10 +88,22 @@ function show() {
   document.title = `${state.failed ? "? " : headline(cluster)[0] === "bad" ? "✕ " : ""}Skein`;
 }
 
+/** @param {string} notice */
+function showLogin(notice) {
+  state.loggedOut = true;
+  document.querySelector("#top")?.replaceChildren(brand());
+  document.querySelector("main")?.replaceChildren(loginForm(notice, () => {
+    state.loggedOut = false;
+    look();
+  }));
+  document.getElementById("user")?.focus();
+}
+
 // ---- The rounds ----------------------------------------------------------------------------------------------------
 
 let timer = 0;
 let round = 0;
+const notice = takeNotice();
 
 /** Large clusters are polled less often. */
 const interval = () => SECOND * Math.min(5, Math.max(1, (state.cluster?.nodes.length ?? 0) / 100));
@@ -112,10 +131,13 @@ function normalize(cluster) {
 
 async function look() {
   clearTimeout(timer);
+  if (state.loggedOut) return;
   const mine = ++round;
   const id = chosen();
   try {
-    const [cluster, details] = await Promise.all([ask("cluster.json"),
+    // One request tests the login, so that a wrong password counts as one attempt.
+    const first = state.cluster ? undefined : await ask("cluster.json");
+    const [cluster, details] = await Promise.all([first ?? ask("cluster.json"),
       id === "" ? undefined : ask(`nodes/${id}.json`).catch(() => undefined), refreshHistory().catch(() => {})]);
     if (mine !== round) return;
     normalize(cluster);
@@ -123,6 +145,8 @@ async function look() {
     Object.assign(state, { cluster, details, heard: performance.now(), failed: "" });
   } catch (error) {
     if (mine !== round) return;
+    const refused = error instanceof HttpError && error.status === UNAUTHORIZED;
+    if (refused && !state.cluster) return showLogin(hasLogin() ? error.message : notice);
     state.failed = explain(error);
   }
   show();
@@ -141,5 +165,10 @@ document.addEventListener("visibilitychange", () => {
   if (!document.hidden) look();
 });
 addEventListener("redraw", show);
+addEventListener("unauthorized", () => {
+  if (!state.cluster || state.loggedOut) return;
+  state.loggedOut = true;
+  endLogin(hasLogin() ? "The node no longer accepts your login." : "The node now requires a login.");
+});
 watchChoices(show);
 look();

@@ -77,5 +77,6 @@ export const slowCommands = (told, cluster, everywhere) =>
         h("time", {}, dateAndTime(slow.unix_ms)),
         h("b", {}, took(slow.micros)),
         h("span", { class: "text" }, h("code", {}, slow.text),
-          h("small", {}, node ? ["on ", nodeLink(node), ", "] : null, "for ", slow.client)));
+          h("small", {}, node ? ["on ", nodeLink(node), ", "] : null,
+            slow.client === undefined ? "arguments and client hidden" : `for ${slow.client}`)));
     }));

@@ -2,6 +2,7 @@
 // Requests to the node that served the page, and the commands that it runs on any member (node/http/README.md).
 
 import { toArray, slotOf } from "./binary.js";
+import { loginHeaders } from "./login.js";
 
 /** @typedef {import("./types.js").Cluster} Cluster */
 /** @typedef {import("./types.js").Member} Member */
@@ -10,7 +11,7 @@ import { toArray, slotOf } from "./binary.js";
 
 /** A longer string arrives as a LongString with this many of its bytes. */
 export const WINDOW = 16384;
-export const FORBIDDEN = 403;
+export const UNAUTHORIZED = 401, FORBIDDEN = 403;
 const BUSY = 429, TOO_LARGE = 507;
 const MAX_BATCH_BYTES = 250_000, MAX_BATCH_COMMANDS = 1000, MAX_RETRIES = 20;
 
@@ -29,14 +30,15 @@ export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 export async function ask(path, options) {
   // The URL must not have the name and password that the page's address may have.
   const url = new URL(path, location.origin + location.pathname);
-  const response = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(5000), ...options })
+  const headers = { ...loginHeaders(), ...options?.headers };
+  const response = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(5000), ...options, headers })
     .catch((error) => {
       throw new Error(error instanceof DOMException ? "the request timed out" : "the node is unreachable");
     });
   if (response.ok) return response.json();
   const explained = response.headers.get("Content-Type")?.startsWith("text/plain");
-  throw new HttpError(response.status, response.status === 401 ? "authentication is required"
-    : explained ? (await response.text()).trim() : `HTTP status ${response.status}`);
+  if (response.status === UNAUTHORIZED) dispatchEvent(new Event("unauthorized"));
+  throw new HttpError(response.status, explained ? (await response.text()).trim() : `HTTP status ${response.status}`);
 }
 
 /** @param {unknown} error */

@@ -77,7 +77,7 @@
  * @property {Says} [says] missing: it does not answer, or is of an older version
  */
 
-/** @typedef {{node: string, unix_ms: number, micros: number, text: string, client: string}} Slow */
+/** @typedef {{node: string, unix_ms: number, micros: number, text: string, client?: string}} Slow */
 
 /**
  * @typedef {object} Happened

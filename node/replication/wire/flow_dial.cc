@@ -8,6 +8,7 @@
 
 #include "bus/link/socket.h"
 #include "node/catalog/member_login.h"
+#include "node/config/tls_only.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/wire/flow_frame.h"
 
@@ -95,6 +96,7 @@ void FlowDial::Connect() {
   callbacks_.state(FlowState::kConnecting);
   bus::TlsContextPtr tls = upstream_.tls ? loop_->node().credentials().tls() : nullptr;
   if (upstream_.tls && tls == nullptr) return Fail("there are no certificates for TLS");
+  if (!upstream_.tls && !upstream_.id.empty() && DialsOnlyTls(loop_->config())) return Fail(kMemberLacksTls);
   // A cluster node at maxclients recognizes its replicas by their addresses.
   std::string source = upstream_.id.empty() ? std::string() : bus::SourceFor(loop_->config().bind, address);
   dialer_.emplace(upstream_.host, address, std::to_string(upstream_.port), std::move(tls), std::move(source));

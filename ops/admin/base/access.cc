@@ -11,6 +11,7 @@
 #include "fmt/format.h"
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/reply.h"
+#include "ops/admin/base/server_names.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/aof_tool/text.h"
 
@@ -28,7 +29,7 @@ absl::Status CannotLoad(const std::string& files) {
       fmt::format("cannot load the TLS files ({}): {}", files, reason != nullptr ? reason : "not in PEM format"));
 }
 
-// Like redis-cli, verifies the server's certificate but not the names in it: nodes are reached by IP address.
+// The context verifies the chain of the server's certificate. ServerNames checks its names.
 absl::StatusOr<std::shared_ptr<SSL_CTX>> MakeTlsContext(const Arguments& arguments, const std::string& prefix) {
   const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
   SSL_CTX* const tls = context.get();
@@ -59,7 +60,8 @@ absl::StatusOr<std::shared_ptr<SSL_CTX>> MakeTlsContext(const Arguments& argumen
 }
 
 absl::Status CheckTlsOptions(const Arguments& arguments, const std::string& prefix) {
-  for (const char* name : {"cacert", "cacertdir", "cert", "sni", "insecure", "tls-ciphers", "tls-ciphersuites"}) {
+  for (const char* name :
+       {"cacert", "cacertdir", "cert", "sni", "tls-name", "insecure", "tls-ciphers", "tls-ciphersuites"}) {
     if (arguments.Has(prefix + name) && !arguments.Has(prefix + "tls")) {
       return absl::InvalidArgumentError(fmt::format("{0}{1} needs {0}tls", prefix, name));
     }
@@ -111,12 +113,13 @@ std::vector<Option> AccessOptions(Side side) {
        fmt::format("the password{}; {} keeps it out of the process list", side == Side::kTarget ? " (also -a)" : "",
                    PasswordVariable(side))},
       {"askpass", "", "prompt for the password"},
-      {"tls", "", "use TLS; like redis-cli, verifies certificates but not their names"},
+      {"tls", "", "use TLS, and verify that the certificates are for the addresses"},
       {"cacert", "FILE", "the CA certificates (default: those of the system)"},
       {"cacertdir", "DIR", "a directory of CA certificates"},
       {"cert", "FILE", "a client certificate"},
       {"key", "FILE", "its private key"},
-      {"sni", "NAME", "the server name to send (default: the host, if that is a name)"},
+      {"sni", "NAME", "the server name to send and to accept (default: the host, if that is a name)"},
+      {"tls-name", "NAME", "also accept certificates for this name, or for any with '*'; can be repeated"},
       {"insecure", "", "do not verify certificates"},
       {"tls-ciphers", "LIST", "the ciphers for TLS 1.2"},
       {"tls-ciphersuites", "LIST", "the cipher suites for TLS 1.3"},
@@ -143,6 +146,11 @@ absl::StatusOr<Access> ReadAccess(const Arguments& arguments, Side side) {
   }
   if (arguments.Has(prefix + "tls")) {
     ASSIGN_OR_RETURN(access.tls, MakeTlsContext(arguments, prefix));
+  }
+  if (access.tls != nullptr && !arguments.Has(prefix + "insecure")) {
+    std::vector<std::string> allowed = arguments.Values(prefix + "tls-name");
+    if (!access.sni.empty()) allowed.push_back(access.sni);
+    access.names = std::make_shared<ServerNames>(std::move(allowed), prefix + "tls-name");
   }
   return access;
 }

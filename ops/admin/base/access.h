@@ -19,6 +19,7 @@ namespace skein::admin {
 
 class Identities;
 class Output;
+class ServerNames;
 
 struct Address {
   std::string host;  // a name or an IP address, without brackets
@@ -49,6 +50,8 @@ struct Access {
   // A node that replaces a member lacks the cluster's users until it has joined. With this set, a refused login is a
   // temporary error unless the other members refuse it too.
   bool awaits_new_nodes = false;
+  // Checked after each TLS handshake. Null without TLS, and with --insecure.
+  std::shared_ptr<ServerNames> names = nullptr;
 };
 
 enum class Side : uint8_t {

@@ -6,6 +6,7 @@
 
 #include "fmt/format.h"
 #include "ops/admin/base/identities.h"
+#include "ops/admin/base/server_names.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -100,6 +101,7 @@ absl::Status Cluster::AdoptMap(std::string_view nodes, const Address& asked) {
   // A node that is alone may not know the address at which it is reached.
   if (map.nodes.size() == 1) map.nodes[0].address = asked;
   access_.identities->ExpectCluster(map);
+  if (access_.names != nullptr) access_.names->ExpectCluster(map);
   // A forwarded port can have the address that another member announces.
   if (!access_.identities->Check(asked, myself->id).ok()) connections_.erase(asked);
   map_ = std::move(map);

@@ -1,6 +1,5 @@
 #include "ops/admin/base/connection.h"
 
-#include <arpa/inet.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -21,6 +20,7 @@
 #include "node/resp/client.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/server_names.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -40,11 +40,6 @@ std::string TlsFailure(const SSL* tls) {
     text.append(": ").append(X509_verify_cert_error_string(verdict));
   }
   return text;
-}
-
-bool IsHostName(const std::string& host) {
-  in_addr ignored{};
-  return host.find(':') == std::string::npos && inet_pton(AF_INET, host.c_str(), &ignored) != 1;
 }
 
 absl::Status Authenticate(Connection& connection, const Access& access) {
@@ -187,11 +182,16 @@ absl::Status Connection::Handshake(const Access& access) {
   while (true) {
     ERR_clear_error();
     const int result = SSL_connect(tls_);
-    if (result == 1) return absl::OkStatus();
+    if (result == 1) break;
     if (const absl::Status status = AwaitRetry(result, POLLIN); !status.ok()) {
       return failure_ = absl::Status(status.code(), Message(status) + " (during the TLS handshake)");
     }
   }
+  if (access.names == nullptr) return absl::OkStatus();
+  const absl::Status named =
+      access.names->Check(SSL_get0_peer_certificate(tls_), address_, /*is_entry=*/access.identities == nullptr);
+  if (named.ok()) return named;
+  return failure_ = absl::Status(named.code(), fmt::format("{} is not trusted: {}", address_.Text(), Message(named)));
 }
 
 absl::Status Connection::Fail(std::string_view why) {

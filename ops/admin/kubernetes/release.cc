@@ -1,14 +1,17 @@
 #include "ops/admin/kubernetes/release.h"
 
+#include <openssl/pem.h>
 #include <openssl/rand.h>
 
 #include <algorithm>
+#include <memory>
 
 #include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/server_names.h"
 #include "ops/admin/base/status_macros.h"
 #include "storage/base/file.h"
 #include "storage/base/wall_clock.h"
@@ -18,6 +21,15 @@ namespace {
 
 constexpr uint64_t kMaxSecretBytes = uint64_t{1} << 20;  // the limit of Kubernetes
 constexpr uint64_t kMaxPodsInSet = 10000;
+
+// The names of the first certificate. Empty if there is none.
+std::vector<std::string> NamesInPem(const std::string& pem) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> input(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())),
+                                                        BIO_free);
+  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
+      input == nullptr ? nullptr : PEM_read_bio_X509(input.get(), nullptr, nullptr, nullptr), X509_free);
+  return certificate == nullptr ? std::vector<std::string>() : NamesOf(certificate.get());
+}
 constexpr std::chrono::seconds kPodReplyTimeout{10};
 
 std::string WithoutFinalNewline(std::string text) {
@@ -105,6 +117,8 @@ absl::StatusOr<std::vector<std::string>> Release::AccessWords(bool verify) const
   words.insert(words.end(), {"--tls", "--cacert=" + files + "/tls/ca.crt", "--cert=" + files + "/tls/tls.crt",
                              "--key=" + files + "/tls/tls.key"});
   if (!verify) words.emplace_back("--insecure");
+  // All pods have this certificate, whatever address they are reached at.
+  for (const std::string& name : NamesInPem(certificate)) words.push_back("--tls-name=" + name);
   return words;
 }
 

@@ -11,6 +11,7 @@ from typing import Sequence
 import launcher
 from errors import Unexpected
 from production.cluster import ADMIN, ARCHIVE, Machine
+from targets.certificates import FLEET_NAME
 
 _RESTART_SECONDS = 1
 _STOP_SECONDS = 20
@@ -21,7 +22,7 @@ class Admin:
 
     def __init__(self, program: str, folder: pathlib.Path, authority: pathlib.Path, passwords: dict[str, str]) -> None:
         self.program, self.passwords = program, passwords
-        self.tls = ["--tls", "--cacert", str(authority)]
+        self.tls = ["--tls", "--cacert", str(authority), "--tls-name", FLEET_NAME]
         self._folder = folder
 
     def on(self, node: Machine, command: str, *words: object, text: str = "") -> str:

@@ -4,6 +4,8 @@ import pathlib
 
 from targets import tool
 
+FLEET_NAME = "fleet.invalid"  # Every certificate has this name, because a node's address can change.
+
 
 class Authority:
     def __init__(self, folder: pathlib.Path) -> None:
@@ -19,9 +21,10 @@ class Authority:
         key, certificate = (self._key.with_name("%s.%s.new" % (name, kind)) for kind in ("key", "crt"))
         _make_key(key)
         self._issued += 1
-        request = tool.run("openssl", "req", "-new", "-key", key, "-subj", "/CN=" + name)
+        request = tool.run("openssl", "req", "-new", "-key", key, "-subj", "/CN=" + name,
+                           "-addext", "subjectAltName=DNS:" + FLEET_NAME)
         tool.run("openssl", "x509", "-req", "-CA", self._certificate, "-CAkey", self._key, "-set_serial",
-                 1000 + self._issued, "-out", certificate, "-days", 2, text=request)
+                 1000 + self._issued, "-out", certificate, "-days", 2, "-copy_extensions", "copy", text=request)
         return {"tls-cluster": "yes", "tls-key-file": key.replace(key.with_suffix("")),
                 "tls-cert-file": certificate.replace(certificate.with_suffix("")),
                 "tls-ca-cert-file": self._certificate}

@@ -33,15 +33,17 @@ def access_of(options: argparse.Namespace) -> Access:
     if options.user and not password:
         raise CannotRun("--user needs a password in the environment variable " + PASSWORD)
     context = None
+    # The nodes of a cluster often share the certificate of the address that the user gave.
+    names = (*(options.tls_name or ()), *(options.cluster or ())[:1])
     if options.tls:
         try:
             context = ssl.create_default_context(cafile=options.cacert)
-            context.check_hostname = False  # as redis-cli: nodes are reached by address
+            context.check_hostname = "*" not in names
             if options.cert:
                 context.load_cert_chain(options.cert, options.key)
         except OSError as error:
             raise CannotRun("cannot read --cacert, --cert or --key: %s" % error) from None
-    return Access(tuple(word for word in (options.user, password) if word), context)
+    return Access(tuple(word for word in (options.user, password) if word), context, names)
 
 
 def adopt(place: str, nodes: Sequence[Node], net: Network, offers: set[Need], options: argparse.Namespace) -> Fleet:

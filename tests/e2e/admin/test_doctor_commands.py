@@ -30,7 +30,7 @@ def test_a_suggested_command_runs_as_printed(make_node: Factory, tmp_path: pathl
     node.call("CONFIG", "SET", "maxmemory", 1, "requirepass", "another")
     options = [*site.words(), "--user", "o'neil"]
     cli = shlex.join(["redis-cli", "-p", str(port), *options])
-    assert shell(cli + " CONFIG SET port 0") == "OK\n"
+    assert shell(cli + " CONFIG SET tls-cluster yes port 0") == "OK\n"
 
     def suggested(*more: str) -> str:
         if asker == "redis-cli":

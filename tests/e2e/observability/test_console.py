@@ -74,14 +74,16 @@ def test_texts_of_users_are_texts(make_node: Callable[..., harness.Node], chromi
 def test_the_password_is_asked_for(make_node: Callable[..., harness.Node], chromium: Any) -> None:
     node = make_node(cluster_enabled="no", requirepass="se:cret").launch()
     poll_until(lambda: answers(node), PATIENCE)
-    for path in ("/", "/main.js", "/cluster.json", "/history.json", "/history/0.json", "/nodes/%s.json" % ("0" * 40)):
+    for path in ("/cluster.json", "/history.json", "/history/0.json", "/nodes/%s.json" % ("0" * 40)):
         for login in ("", "default:wrong", "default:", "admin:se:cret"):
             status, headers, body = get(node, path, login)
             assert status == 401 and headers["WWW-Authenticate"].startswith("Basic "), (path, login)
             assert "skein_version" not in body and "nodes" not in body
-    assert get(node, "/", ":se:cret")[0] == 200
+    assert get(node, "/cluster.json", ":se:cret")[0] == get(node, "/")[0] == 200
     assert get(node, "/livez")[0] == get(node, "/metrics")[0] == 200
-    page = Page(chromium, node, "default:se%3Acret@")
+    page = Page(chromium, node, "default:wrong")
+    page.await_that(lambda: page.texts(".login .trouble") == ["The user name or the password is wrong or missing."])
+    page.log_in(":se:cret")
     page.await_that(lambda: "this node" in page.row(node))
 
 

@@ -9,7 +9,7 @@ import pytest
 from conftest import skein_only
 from support import harness
 from support.browser import NEEDS_CHROMIUM, VIEWER, Page
-from support.waits import await_that
+from support.waits import await_that, happens_within
 
 pytestmark = [skein_only, pytest.mark.slow, *NEEDS_CHROMIUM]
 Make = Callable[..., harness.Node]
@@ -134,12 +134,72 @@ def test_a_whole_database_is_browsed(make_cluster: Callable[..., list[harness.No
 def test_a_user_sees_only_what_it_may(alone: harness.Node, chromium: Any) -> None:
     alone.call("MSET", "app:1", "mine", "secret", "theirs")
     alone.call("ACL", "SETUSER", *VIEWER, "+@read", "~app:*")
-    alone.call("ACL", "SETUSER", "default", "-slowlog")
-    page = Page(chromium, alone, "viewer:pw@", view="keys")
+    alone.call("ACL", "SETUSER", "default", "-info")
+    page = Page(chromium, alone, "viewer:pw", view="keys")
     assert listed(page) == ["app:1"] and value_after(page, "app:1") == ["mine"]
     assert page.texts(".from")[0].endswith("user viewer")
     page.click("Clients")
     page.await_that(lambda: "has no permissions for the 'CLIENT LIST' command" in page.text())
+
+
+def test_no_tab_shows_the_data_of_another_user(alone: harness.Node, chromium: Any) -> None:
+    alone.call("ACL", "SETUSER", *VIEWER, "+@read", "+hotkeys", "+slowlog|get", "~app:*")
+    alone.call("ACL", "SETUSER", "default", "-info")
+    alone.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+    alone.call("HOTKEYS", "START", "METRICS", 2, "CPU", "NET")
+    with alone.client() as client:
+        client.call("CLIENT", "SETNAME", "billing")
+        address = "127.0.0.1:%d" % client.socket.getsockname()[1]
+        client.call("MSET", "app:1", "mine", "secret:card:1", "4111-1111")
+    alone.call("CONFIG", "SET", "slowlog-log-slower-than", -1)
+    page = Page(chromium, alone, "viewer:pw")
+
+    def expect(shown: str) -> None:
+        page.await_that(lambda: shown in page.text())
+        assert not [word for word in ("secret:", "4111-1111", "billing", address) if word in page.driver.page_source]
+
+    expect("MSET")
+    page.find(".is-node a").click()
+    page.await_that(lambda: page.texts("h1"))
+    expect("MSET")
+    page.click("Memory")
+    expect("app:1")
+    page.click("Hot keys")
+    page.press("Measure for 5 seconds")
+    expect("app:1")
+
+
+@pytest.mark.parametrize("ending", ["deleted", "disabled", "logs out"])
+def test_nothing_remains_of_a_login_that_has_ended(alone: harness.Node, chromium: Any, ending: str) -> None:
+    alone.call("MSET", "secret:1", "classified", "app:1", "mine")
+    alone.call("ACL", "SETUSER", "first", "on", ">pw", "+@all", "~*")
+    alone.call("ACL", "SETUSER", *VIEWER, "+@read", "~app:*")
+    alone.call("ACL", "SETUSER", "default", "-info")
+    with alone.client() as client:
+        client.call("CLIENT", "SETNAME", "billing")
+        page = Page(chromium, alone, "first:pw", view="clients")
+        page.await_that(lambda: "billing" in page.text())
+    page.click("Keys")
+    assert "secret:1" in listed(page) and value_after(page, "secret:1") == ["classified"]
+
+    def remains() -> list[str]:
+        return [word for word in ("secret:1", "classified", "billing") if word in page.driver.page_source]
+
+    if ending == "logs out":
+        page.press("Log out")
+    else:
+        alone.call("ACL", *(["DELUSER", "first"] if ending == "deleted" else ["SETUSER", "first", "off"]))
+    page.await_that(lambda: page.texts(".login .trouble"))
+    assert remains() == []
+    # A page that went on polling would send a request every second.
+    requests = "return performance.getEntriesByType('resource').filter((one) => one.name.endsWith('.json')).length"
+    assert not happens_within(lambda: page.driver.execute_script(requests) > 1, 2)
+    page.driver.refresh()
+    page.log_in("viewer:pw")
+    assert listed(page) == ["app:1"] and remains() == []
+    page.click("Clients")
+    page.await_that(lambda: "has no permissions" in page.text())
+    assert remains() == []
 
 
 def test_memory_by_prefix_and_the_largest_keys(alone: harness.Node, chromium: Any) -> None:

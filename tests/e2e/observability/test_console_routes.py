@@ -1,9 +1,6 @@
 """The console's data queries and its history, without a browser."""
 
-import base64
 import concurrent.futures
-import contextlib
-import http.client
 import json
 import pathlib
 import struct
@@ -12,10 +9,9 @@ from typing import Any
 
 import pytest
 
-import resp
 from conftest import skein_only
 from support import clusters, harness
-from support.browser import PATIENCE, VIEWER, get
+from support.browser import PATIENCE, VIEWER, get, own_id, query
 from support.replicas import frozen
 from support.tls_site import Site
 from support.waits import poll_until
@@ -29,30 +25,6 @@ SCAN = ("SCAN", 0, "MATCH", "*", "COUNT", 1000)
 @pytest.fixture
 def make_node(make_node: Make) -> Make:
     return lambda name=None, **directives: make_node(name, http_port=harness.free_port(), **directives)
-
-
-def decoded(reply: Any) -> Any:
-    if isinstance(reply, list):
-        return [decoded(one) for one in reply]
-    return base64.b64decode(reply) if isinstance(reply, str) else reply
-
-
-def own_id(node: harness.Node, login: str = "") -> str:
-    return json.loads(get(node, "/cluster.json", login)[2])["self"]
-
-
-def query(node: harness.Node, *commands: tuple, target: str = "", login: str = "", options: str = "",
-          headers: dict[str, str] | None = None) -> tuple[int, Any]:
-    """Returns the status, and the replies or else the message."""
-    headers = {"Content-Type": "application/x-resp", **(headers or {})}
-    if login:
-        headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
-    path = "/query?node=%s%s" % (target or own_id(node, login), options)
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.directives["http_port"], PATIENCE)) as link:
-        link.request("POST", path, b"".join(resp.encode(*command) for command in commands), headers)
-        response = link.getresponse()
-        body = response.read().decode()
-    return response.status, decoded(json.loads(body)) if response.status == 200 else body
 
 
 @pytest.mark.core
@@ -72,7 +44,7 @@ def test_a_query_only_reads(make_node: Make) -> None:
 def test_a_query_has_the_current_rights_of_its_user(make_node: Make) -> None:
     node = make_node(cluster_enabled="no").start()
     me, read = own_id(node), ("GETRANGE", "app:1", 0, 9)
-    node.call("ACL", "SETUSER", "default", "-slowlog")
+    node.call("ACL", "SETUSER", "default", "-info")
     node.call("ACL", "SETUSER", *VIEWER, "+@read", "+hotkeys", "~app:*", "%W~secret")
     node.call("HOTKEYS", "START", "METRICS", 1, "NET")
     node.call("MSET", "app:1", "mine", "secret", "theirs")
@@ -102,9 +74,62 @@ def test_http_data_access(make_node: Make) -> None:
         assert "classified" not in page
 
 
+def slow_sets(node: harness.Node, login: str = "") -> list[tuple[str, bool]]:
+    """The text of each slow SET that /cluster.json lists, and whether it names the client."""
+    return sorted((one["text"], "client" in one) for one in json.loads(get(node, "/cluster.json", login)[2])["slow"]
+                  if one["text"].startswith("SET"))
+
+
+@pytest.mark.parametrize("rules, shown", [("+slowlog|get ~* &*", True), ("+@all -slowlog ~* &*", False),
+                                          ("+@all ~app:* &*", False), ("+@all %W~* &*", False),
+                                          ("+@all ~* resetchannels", False), ("+@all ~* &* db=0", False)])
+def test_slow_commands_need_the_right_to_read_everything(make_node: Make, rules: str, shown: bool) -> None:
+    node = make_node(cluster_enabled="no", slowlog_log_slower_than=0).start()
+    node.call("ACL", "SETUSER", *VIEWER, *rules.split())
+    node.call("SET", "secret", "classified")
+    assert poll_until(lambda: slow_sets(node, "viewer:pw"), PATIENCE) == [
+        ("SET secret classified", True) if shown else ("SET", False)]
+    assert ("classified" in get(node, "/nodes/%s.json" % own_id(node), "viewer:pw")[2]) <= shown
+
+
+def test_slow_commands_do_not_reveal_a_renamed_command(make_node: Make) -> None:
+    node = make_node(cluster_enabled="no", slowlog_log_slower_than=0, rename_command=["FLUSHALL", "sesame"]).start()
+    node.call("ACL", "SETUSER", *VIEWER)
+    node.call("sesame")
+    node.call("SET", "key", "value")
+    poll_until(lambda: slow_sets(node, "viewer:pw"), PATIENCE)
+    assert "sesame" not in get(node, "/cluster.json", "viewer:pw")[2]
+
+
+@pytest.mark.slow
+def test_slow_commands_of_another_node_need_the_rights_there(make_cluster: MakeCluster) -> None:
+    entry, other = make_cluster(2, cluster_node_timeout=60_000)
+    entry.call("ACL", "SETUSER", *VIEWER, "+@all", "~*", "&*")
+    other.call("ACL", "SETUSER", *VIEWER, "+@all", "~app:*", "&*")
+    other.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+    other.call("SET", "a", "classified")
+    assert poll_until(lambda: slow_sets(entry, "viewer:pw"), PATIENCE) == [("SET", False)]
+    other.call("ACL", "SETUSER", "viewer", "allkeys")
+    poll_until(lambda: slow_sets(entry, "viewer:pw") == [("SET a classified", True)], PATIENCE)
+
+
+def test_the_timeline_names_clients_only_to_who_may_read_it(make_node: Make) -> None:
+    node = make_node(cluster_bootstrap="yes").start()
+    node.call("ACL", "SETUSER", *VIEWER)
+    node.call("CONFIG", "SET", "maxmemory", "1gb")
+
+    def kinds(login: str) -> set[str]:
+        return {event["kind"] for event in json.loads(get(node, "/cluster.json", login)[2])["events"]}
+
+    poll_until(lambda: {"user", "config"} <= kinds(""), PATIENCE)
+    assert not {"user", "config"} & kinds("viewer:pw")
+    node.call("ACL", "SETUSER", "viewer", "+cluster|timeline")
+    assert {"user", "config"} <= kinds("viewer:pw")
+
+
 @pytest.mark.slow
 def test_the_console_is_no_way_around_client_certificates(make_node: Make, tmp_path: pathlib.Path) -> None:
-    node = make_node(cluster_enabled="no", **Site(tmp_path).directives(harness.free_port()))
+    node = make_node(cluster_enabled="no", http_plain_logins="yes", **Site(tmp_path).directives(harness.free_port()))
     node.directives["port"] = 0
     node.launch().await_condition(lambda: get(node, "/readyz")[0] == 200, "is not ready")
     status, message = query(node, SCAN)

@@ -89,7 +89,7 @@ class TestConsole:
         node.call("ACL", "SETUSER", *VIEWER, "+ft._list", "+ft.info", "%R~large:*")
         with node.client() as operator:
             operator.call("CONFIG", "SET", "requirepass", "secret")
-            page = Page(chromium, node, "viewer:pw@", "search")
+            page = Page(chromium, node, "viewer:pw", "search")
             page.await_that(lambda: [row[2] for row in page.table("Search indexes")] == ["Paused at maxmemory"])
             assert page.table("Search indexes")[0][3] != "100.0 %"
             assert "1 index is left out" in page.text() and "item:bad" not in page.text()

@@ -241,7 +241,7 @@ def test_renamed_commands(make_node: MakeNode) -> None:
 def test_the_console_obeys_the_rules(make_node: MakeNode) -> None:
     node = make_node(**ALONE, http_port=harness.free_port()).start()
     assert http_status(node, "/cluster.json") == 200
-    for line in ("viewer on >pw +info +slowlog|get +cluster|nodes", "app on >pw +@all -slowlog", "default -info"):
+    for line in ("viewer on >pw +info +cluster|nodes", "app on >pw +@all -cluster", "default -info"):
         run(node, "ACL SETUSER " + line)
     assert [http_status(node, "/cluster.json", login) for login in ("viewer:pw", "viewer:x", "app:pw", "")] == [
         200, 401, 401, 401]

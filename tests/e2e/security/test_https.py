@@ -22,7 +22,7 @@ pytestmark = skein_only
 Make = Callable[..., harness.Node]
 PATIENCE = 30
 # The console needs a login, while the test's own RESP commands do not.
-USERS = (["default", "-slowlog"], ["viewer", "on", ">secret", "+@all"])
+USERS = (["default", "-info"], ["viewer", "on", ">secret", "+@all"])
 
 
 @pytest.fixture(scope="module")
@@ -86,7 +86,7 @@ def test_the_doctor_warns_until_plain_logins_are_off(make: Make, site: Site) -> 
     doctor.write_keys(node)
     assert doctor.findings(node, "plain-http-logins") == []
     require_login(node)
-    assert get(node, "/")[::2] == (401, True) and get(node, "/", password="secret")[0] == 200
+    assert get(node, "/cluster.json")[::2] == (401, True) and get(node, "/cluster.json", password="secret")[0] == 200
     doctor.follow(node, "plain-http-logins")
     doctor.await_findings(node, "plain-http-logins", count=0)
     for path in ("/", "/cluster.json", "/nodes/%s.json" % node.node_id()):
@@ -95,7 +95,7 @@ def test_the_doctor_warns_until_plain_logins_are_off(make: Make, site: Site) -> 
             assert (status, asks) == (403, False) and "https:// on port %d" % node.directives["https_port"] in text
         assert get(node, path, site, "secret")[0] == 200
     assert node.call("ACL", "LOG") == [], "a password was checked"
-    assert get(node, "/", site, "wrong")[::2] == (401, True)
+    assert get(node, "/cluster.json", site, "wrong")[::2] == (401, True)
     assert [get(node, path)[0] for path in ("/livez", "/readyz", "/primary", "/metrics")] == [200] * 4
     doctor.expect_keys(node)
 

@@ -129,7 +129,7 @@
 {{- define "skein.checkAccess" -}}
 {{- if and (or .Values.https.enabled .Values.metrics.podMonitor.https) (not (include "skein.https" .)) }}
 {{- fail "\n\nhttps: needs tls.enabled=true and an image of 0.4.0 or later; metrics.podMonitor.https also needs https.enabled" }}
-{{- else if and (not (dig "plainLogins" true .Values.https)) (include "skein.oldImage" .) }}
+{{- else if and (eq (toString .Values.https.plainLogins) "false") (include "skein.oldImage" .) }}
 {{- fail "\n\nhttps.plainLogins: needs an image of 0.4.0 or later" }}
 {{- end }}
 {{- range $name, $service := pick .Values "service" "readService" "proxy" "external" }}

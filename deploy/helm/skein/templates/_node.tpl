@@ -74,8 +74,10 @@ spec:
         {{- if include "skein.https" . }}
         - --https-port=9122
         {{- end }}
-        {{- if not (dig "plainLogins" true .Values.https) }}
+        {{- if eq (toString .Values.https.plainLogins) "false" }}
         - --http-plain-logins=no
+        {{- else if and .Values.https.plainLogins .Values.tls.enabled (not (include "skein.oldImage" .)) }}
+        - --http-plain-logins=yes
         {{- end }}
         {{- if and (hasPrefix "quorum" .Values.writeCommit) (include "skein.quorumTimeout" . | int) }}
         - --cluster-quorum-timeout={{ include "skein.quorumTimeout" . }}

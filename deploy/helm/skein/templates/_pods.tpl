@@ -124,6 +124,9 @@ spec:
         {{- if dig "tls" true $link }}
         - --source-tls
         - --source-cacert=/etc/skein/source/ca.crt
+        {{- with $link.serverName }}
+        - {{ print "--source-sni=" . | quote }}
+        {{- end }}
         {{- if $link.clientCertificate }}
         - --source-cert=/etc/skein/source/tls.crt
         - --source-key=/etc/skein/source/tls.key
@@ -131,6 +134,8 @@ spec:
         {{- end }}
         {{- if .Values.tls.enabled }}
         - --tls
+        {{- /* Every certificate of a release covers the names of its pods, but not always that of the Service. */}}
+        - --sni=node.{{ include "skein.nodes" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
         - --cacert=/etc/skein/tls/ca.crt
         - --cert=/etc/skein/tls/tls.crt
         - --key=/etc/skein/tls/tls.key
