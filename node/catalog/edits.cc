@@ -258,7 +258,7 @@ CatalogEdit LibraryEditor::Install(std::vector<std::string> sources, FunctionCac
     sources_.Set(present);
     compiled_.set_memory_limit(memory_limit);
     const absl::Status fits = compiled_.Check(added, policy);
-    compiled_.Tidy();
+    compiled_.CollectSome();
     if (!fits.ok()) return fits;
     CatalogEntries changes;
     if (policy == FunctionCache::Policy::kFlush) DeleteAll(entries, kLibraryPrefix, &changes);

@@ -242,17 +242,18 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
 Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
   const CommandSpec& spec = p.spec();
   // A script that declares no keys may use any.
-  const bool all = !p.routed || p.kind == Prepared::Kind::kAllShards || s.script_retry == ScriptRetry::kAllShards;
-  const std::span<ShardHost* const> hosts = all ? shards_.hosts() : shards_.hosts().subspan(p.shard, 1);
-  const bool cross_shard = s.script_retry == ScriptRetry::kCrossShardLock;
+  bool all = !p.routed || p.kind == Prepared::Kind::kAllShards || s.script_restarts;
+  const auto hosts = [&] { return all ? shards_.hosts() : shards_.hosts().subspan(p.shard, 1); };
   if (parts_.loop->in_script() && !p.info->runs_in_script) {
-    const char* const busy = responder_.ParkBehindScript(s, &locks_, hosts, cross_shard);
+    const char* const busy = responder_.ParkBehindScript(s, &locks_, hosts());
     return busy != nullptr ? responder_.Reject(s, p, busy) : Outcome::kAgain;
   }
   ShardWork work = p.Work(s.caller(), argv);
   const ScriptEngine::Traits traits =
       p.info->script ? parts_.scripts->Inspect(spec, argv, s.st.db) : ScriptEngine::Traits{};
   if (p.info->script) work.judged_as = &JudgedAs(traits.flags);
+  work.writes_undeclared = traits.writes_undeclared;
+  all = all || traits.starts_with_all;
   if (responder_.Paused(work.judged_as->flags)) return responder_.Park(s, Park::kPause);
   if (responder_.WaitsForPubSub(s, *p.info, argv)) return responder_.Park(s, Park::kProgress);
   if (p.info->script && s.st.script_debug != ScriptDebug::kNo && spec.name[0] == 'e') {
@@ -260,20 +261,21 @@ Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
     return Outcome::kStop;
   }
 
-  const absl::Cleanup unlock = [this] { locks_.UnlockCrossShard(); };
+  const absl::Cleanup unlock = [this] { locks_.UnlockLuaState(); };
   auto locked = KeyLocks::Result::kNeedsExclusive;
-  if (traits.keeps_to_slots && !all && !cross_shard && locks_.shared().enabled()) {
+  if (traits.keeps_to_slots && !all && locks_.shared().enabled()) {
     keys_.Clear();
     traits.keeps_to_keys ? keys_.Add(p, argv) : keys_.Add(p.slot, std::nullopt);
-    locked = keys_.Lock(*hosts.front(), s.st.db, traits.flags, p.end - p.begin, /*only_this_shard=*/true);
+    locked = keys_.Lock(*hosts().front(), s.st.db, traits.flags, p.end - p.begin, /*only_this_shard=*/true);
     if (locked == KeyLocks::Result::kMustWait) return responder_.Park(s, Park::kProgress);
   }
   if (const ShardLock* const missing =
-          locked == KeyLocks::Result::kLocked ? nullptr : locks_.TryLockAll(hosts, cross_shard))
+          locked == KeyLocks::Result::kLocked ? nullptr : locks_.TryLockAll(hosts(), traits.keeps_state))
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->busy());
   if (s.LacksLinkLease()) [[unlikely]]
     return responder_.Park(s, Park::kForward);
-  const Outcome outcome = RunUnit(s, p, work, hosts);
+  if (traits.is_function && parts_.scripts->LibrariesChanged()) return responder_.Park(s, Park::kTurn);
+  const Outcome outcome = RunUnit(s, p, work, hosts());
   parts_.blocking->SendAnswers();
   return outcome;
 }
@@ -294,7 +296,7 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
     return Outcome::kDone;
   }
   LogPoints points{admitted.point};
-  s.script_retry = ScriptRetry::kNo;
+  s.script_restarts = false;
   if (admitted.how == WorkResult::kRan) {
     if (s.continued == nullptr) parts_.meter->Show(*work.spec, work.caller, work.argv);
     Call call = executor.CallOf(*work.spec, work.argv, reply.writer(), work.caller);
@@ -302,7 +304,7 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
     call.session = &s;
     p.info->script ? work.spec->run(call) : executor.RunOnAllShards(call);
     points = executor.EndUnit(work);
-    if (p.info->script) s.script_retry = parts_.scripts->TakeRetry();
+    if (p.info->script) s.script_restarts = parts_.scripts->TakeRestart();
     if (s.continued != nullptr) {
       // A flush writes in its first run, and a later WAIT must cover that.
       for (const LogPoint& point : points)
@@ -310,7 +312,7 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
       return responder_.Park(s, Park::kWorkers);
     }
   }
-  if (s.script_retry != ScriptRetry::kNo) {
+  if (s.script_restarts) {
     ++parts_.loop->stats().script_restarts;
     parts_.outbox->Retract();
     s.replies()->Truncate(reply.start());

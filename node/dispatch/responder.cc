@@ -17,14 +17,13 @@ void Responder::Answer(ClientSession& s, CommandInfo* rejected, Write write, boo
 
 Outcome Responder::Reject(ClientSession& s, Prepared& p, Write write) {
   s.st.asking = false;
-  s.script_retry = ScriptRetry::kNo;
+  s.script_restarts = false;
   if (p.kind == Prepared::Kind::kUnknown) p.info = nullptr;  // an unknown subcommand is not a call of its container
   Answer(s, std::exchange(p.info, nullptr), write, p.kind == Prepared::Kind::kUnknown);
   return Outcome::kDone;
 }
 
-const char* Responder::ParkBehindScript(ClientSession& s, ShardLocks* locks, std::span<ShardHost* const> hosts,
-                                        bool cross_shard) {
+const char* Responder::ParkBehindScript(ClientSession& s, ShardLocks* locks, std::span<ShardHost* const> hosts) {
   // On another loop it would wait for the same script.
   const bool needs_all = hosts.size() == locks->shards().count();
   const char* const busy = scripts_->overdue();
@@ -34,7 +33,7 @@ const char* Responder::ParkBehindScript(ClientSession& s, ShardLocks* locks, std
   if (s.waiting_since_ms == 0) s.waiting_since_ms = loop_->now_mono_ms();
   const int64_t waited_ms = loop_->now_mono_ms() - s.waiting_since_ms;
   const bool stays = needs_all || (busy == nullptr && waited_ms > 2 * scripts_->running_ms());
-  if (stays && !hosts.empty()) locks->KeepPlace(hosts, cross_shard);
+  if (stays && !hosts.empty()) locks->KeepPlace(hosts);
   Park(s, stays ? Park::kProgress : Park::kScript);
   // The loop decides again after the script's next step.
   if (stays) loop_->NotifyProgressLater(LoopBit(loop_->index()));

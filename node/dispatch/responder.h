@@ -118,9 +118,8 @@ class Responder {
     return !loop_->pause().writes_only || (flags & (kFlagWrite | kFlagMayReplicate)) != 0;
   }
   // Parks a session whose command cannot run in the middle of the loop's script, or returns the BUSY error to refuse
-  // it with. `hosts` and `cross_shard` are what the command will pass to ShardLocks::TryLockAll.
-  const char* ParkBehindScript(ClientSession& s, ShardLocks* locks, std::span<ShardHost* const> hosts,
-                               bool cross_shard = false);
+  // it with. `hosts` are what the command will pass to ShardLocks::TryLockAll.
+  const char* ParkBehindScript(ClientSession& s, ShardLocks* locks, std::span<ShardHost* const> hosts);
   // Parks the session, unless `busy` is an error to refuse the command with.
   Outcome ParkUnlessBusy(ClientSession& s, Prepared& p, node::Park why, const char* busy) {
     return busy != nullptr ? Reject(s, p, busy) : Park(s, why);

@@ -235,7 +235,7 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
     const uint16_t before = std::exchange(last, slot);
     return Sharded(loop_->config()) && before != storage::kNoSlot && before != slot;
   };
-  bool all_shards = false, migrates = false;
+  bool all_shards = false, migrates = false, may_cross = false, has_plain_script = false;
   plan->keeps_to_slots = locks_->shared().enabled();
   keys_->Clear();
   for (const QueuedCommands::Command& c : t.queued.commands()) {
@@ -268,12 +268,20 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
                                                                               : ScriptEngine::Traits{spec.flags, false};
     plan->flags |= traits.flags;
     plan->keeps_to_slots = plan->keeps_to_slots && AddKeys(c, argv, traits);
-    plan->may_cross = plan->may_cross || traits.may_cross;
+    plan->writes_undeclared = plan->writes_undeclared || traits.writes_undeclared;
+    plan->calls_function = plan->calls_function || traits.is_function;
+    plan->keeps_state = plan->keeps_state || traits.keeps_state;
+    may_cross = may_cross || traits.may_cross;
+    has_plain_script = has_plain_script || (c.info->script && (traits.flags & kFlagMayReplicate) != 0);
   }
+  // Without a shebang, the script would learn of maxmemory only when the other commands write regardless.
+  if (has_plain_script && (plan->flags & kFlagWrite) != 0) plan->flags |= kFlagDenyOom;
+  // The transaction may load the function that it calls.
+  plan->keeps_state = plan->keeps_state || (plan->calls_function && all_shards);
   std::ranges::for_each(t.watched_slots, need);
   std::ranges::sort(plan->hosts, {}, &ShardHost::index);
-  if (all_shards) plan->hosts.assign(shards_.hosts().begin(), shards_.hosts().end());
-  plan->may_cross = plan->may_cross && !all_shards;
+  // Its scripts cannot start again with more locks, because earlier commands will have run.
+  if (all_shards || may_cross) plan->hosts.assign(shards_.hosts().begin(), shards_.hosts().end());
   return nullptr;
 }
 
@@ -301,8 +309,7 @@ const ShardLock* Transactions::Lock(Plan* plan) {
     if (any == nullptr) return &shards_.at(0).lock();
     plan->hosts.push_back(any);
   }
-  // Its scripts cannot start again, because earlier commands will have run.
-  return locks_->TryLockAll(plan->hosts, plan->may_cross);
+  return locks_->TryLockAll(plan->hosts, plan->keeps_state);
 }
 
 Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
@@ -321,9 +328,10 @@ Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
     if (const char* const error = CheckQueuedSelect(home_->topology(), db, *call.spec, call.argv)) return abort(error);
     db = DatabaseAfter(call, db, loop_->config());
   }
+  if (const std::optional<std::string> denial = FindDenial(s, plan)) return abort(denial->c_str());
   if (loop_->in_script() &&
       !std::ranges::all_of(t.queued.commands(), [](const auto& c) { return c.info->runs_in_script; })) {
-    const char* const busy = responder_->ParkBehindScript(s, locks_, plan.hosts, plan.may_cross);
+    const char* const busy = responder_->ParkBehindScript(s, locks_, plan.hosts);
     return busy != nullptr ? abort(busy) : Outcome::kAgain;
   }
   if (responder_->Paused(plan.flags)) return responder_->Park(s, Park::kPause);
@@ -332,7 +340,7 @@ Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
     waits |= responder_->WaitsForPubSub(s, *t.queued.commands()[i].info, plan.calls[i].argv);
   }
   if (waits) return responder_->Park(s, Park::kProgress);
-  const absl::Cleanup unlock = [this] { locks_->UnlockCrossShard(); };
+  const absl::Cleanup unlock = [this] { locks_->UnlockLuaState(); };
   const KeyLocks::Result locked = LockSlots(t, plan);
   if (locked == KeyLocks::Result::kMustWait) return responder_->Park(s, Park::kProgress);
   if (const ShardLock* const missing = locked == KeyLocks::Result::kLocked ? nullptr : Lock(&plan)) {
@@ -341,6 +349,7 @@ Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
   }
   if (s.LacksLinkLease()) [[unlikely]]
     return responder_->Park(s, Park::kForward);
+  if (plan.calls_function && scripts_->LibrariesChanged()) return responder_->Park(s, Park::kTurn);
   const Outcome outcome = Run(s, p, argv, plan);
   blocking_->SendAnswers();
   return outcome;
@@ -355,7 +364,8 @@ Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& 
                        .slot = plan.slot,
                        .multiple_keys = true,  // the keys are compared where it matters
                        .whole = plan.whole,
-                       .queued = plan.calls};
+                       .queued = plan.calls,
+                       .writes_undeclared = plan.writes_undeclared};
   Responder::Reply reply(responder_, s, work.caller);
   const bool served = plan.channel_slot == storage::kNoSlot ||
                       home_->gate().ServesChannels(plan.channel_slot, work.caller, loop_->config(), reply.writer());
@@ -402,6 +412,18 @@ Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& 
   return Outcome::kStop;
 }
 
+std::optional<std::string> Transactions::FindDenial(ClientSession& s, const Plan& plan) {
+  if (s.st.account->allows_all()) return std::nullopt;
+  uint32_t db = s.st.db;
+  for (const QueuedCall& call : plan.calls) {
+    std::optional<std::string> error =
+        loop_->loops().acl().Authorize(*s.st.account, *call.spec, call.argv, db, AclContext::kExec, &s);
+    if (error.has_value()) return error;
+    db = DatabaseAfter(call, db, loop_->config());
+  }
+  return std::nullopt;
+}
+
 bool Transactions::Authorize(ClientSession& s, const QueuedCommands::Command& command, Args argv, ReplyWriter* reply) {
   const std::optional<std::string> error =
       loop_->loops().acl().Authorize(*s.st.account, *command.spec, argv, s.st.db, AclContext::kExec, &s);
@@ -434,6 +456,7 @@ bool Transactions::SkipReassignment(ClientSession& s, const Plan& plan, size_t f
 std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const Plan& plan, ReplyWriter* reply) {
   const std::vector<QueuedCommands::Command>& commands = s.transaction->queued.commands();
   std::unique_ptr<PendingExec> rest;
+  bool ran_session_command = false;  // Only such a command can change the permissions that FindDenial has checked.
   reply->Array(commands.size());
   for (size_t i = 0; i < commands.size(); ++i) {
     const QueuedCommands::Command& c = commands[i];
@@ -445,7 +468,7 @@ std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const P
       ++i;
       continue;
     }
-    if (!s.st.account->allows_all() && !Authorize(s, c, plan.calls[i].argv, reply)) continue;
+    if (ran_session_command && !s.st.account->allows_all() && !Authorize(s, c, plan.calls[i].argv, reply)) continue;
     Call call = executor_->CallOf(*c.spec, plan.calls[i].argv, reply, s.caller());
     call.caller.queued = true;
     call.session = &s;
@@ -455,6 +478,7 @@ std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const P
     reply->set_resp(s.st.resp);
     executor_->RunInside(call, *c.info);
     if (c.spec->scope != Scope::kSession || locks_->shared().active()) continue;
+    ran_session_command = true;
     // The transaction sees its own changes of permissions.
     if ((c.spec->flags & kFlagAdmin) != 0) loop_->loops().acl().Refresh(&s.st);
     for (ShardHost* host : plan.hosts) {

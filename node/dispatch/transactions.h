@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "node/dispatch/blocking.h"
@@ -53,7 +54,8 @@ class Transactions {
     absl::InlinedVector<ShardHost*, 8> hosts;  // in ascending order; empty if any storage shard will do
     uint16_t slot = storage::kNoSlot, channel_slot = storage::kNoSlot;
     uint32_t flags = 0;
-    bool whole = false, may_cross = false;
+    bool whole = false;
+    bool writes_undeclared = false, calls_function = false, keeps_state = false;  // of any of its scripts
     bool keeps_to_slots = false;  // it can run under slot locks, and KeyLocks has its keys
   };
 
@@ -69,7 +71,9 @@ class Transactions {
   const ShardLock* Lock(Plan* plan);
   Outcome Run(ClientSession& s, Prepared& p, Args argv, const Plan& plan);
   bool WatchedKeyChanged(const Transaction& t);
-  // Permissions may have changed since the command was queued. Writes the error and returns false.
+  // Permissions may have changed since the commands were queued. Returns the error for the first that is denied now.
+  std::optional<std::string> FindDenial(ClientSession& s, const Plan& plan);
+  // For a transaction that changes its own permissions. Writes the error and returns false.
   bool Authorize(ClientSession& s, const QueuedCommands::Command& command, Args argv, ReplyWriter* reply);
   // If the commands at `first` and after it cancel each other (slot_reassignment.h), answers both and returns true.
   bool SkipReassignment(ClientSession& s, const Plan& plan, size_t first, ReplyWriter* reply);

@@ -95,9 +95,6 @@ enum class Park : uint8_t {
   kForward,   // waiting for the replies to forwarded commands, or for a link lease (proxy-port)
 };
 
-// The locks that a script takes before it restarts, because its last attempt was abandoned for lack of them.
-enum class ScriptRetry : uint8_t { kNo, kCrossShardLock, kAllShards };
-
 inline constexpr std::string_view kUnwantedReply = "*0\r\n";
 
 class ClientSession final : public Session {
@@ -248,9 +245,9 @@ class ClientSession final : public Session {
   DeferredCall deferred_call;
   Park park = Park::kNo;
   int64_t waiting_since_ms = 0;  // when the next command began to wait for a script (CLOCK_MONOTONIC), or 0
-  ScriptRetry script_retry = ScriptRetry::kNo;
-  bool caught_up = false;  // its running command has delivered the messages that precede it
-  bool executing = false;  // the reply of one of its commands is being written
+  bool script_restarts = false;  // its script starts again, with all storage shards
+  bool caught_up = false;        // its running command has delivered the messages that precede it
+  bool executing = false;        // the reply of one of its commands is being written
 
   uint8_t armed = 0;      // UV_READABLE | UV_WRITABLE
   bool noted = false;     // in the loop's list of sessions that are read from together

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 
+#include "node/scripting/json_settings.h"
 #include "node/scripting/lua.h"
 
 namespace skein::node::lua {
@@ -14,6 +15,10 @@ inline constexpr size_t kMaxEncoded = size_t{768} << 20;
 void PushJson(lua_State* lua);     // cjson
 void PushMsgpack(lua_State* lua);  // cmsgpack
 void PushStruct(lua_State* lua);   // struct
+
+// These are for the cjson table on top of the stack.
+JsonSettings::Values ReadJsonSettings(lua_State* lua);
+void WriteJsonSettings(lua_State* lua, const JsonSettings::Values& values);
 
 }  // namespace skein::node::lua
 

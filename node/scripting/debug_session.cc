@@ -8,6 +8,7 @@
 #include "node/runtime/loops.h"
 #include "node/scripting/debugger.h"
 #include "node/scripting/script_run.h"
+#include "node/scripting/source.h"
 #include "storage/base/mutex.h"
 #include "storage/folder/layout_writer.h"
 
@@ -167,7 +168,6 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
         if (seen_.size() <= point.shard) seen_.resize(point.shard + 1);
         seen_[point.shard] = {.shard = point.shard, .need = point.need};
       }
-      env_.locks->UnlockCrossShard();
       env_.locks->UnlockAll(&host);
     }
     if (out.empty()) reply.Error("TRYAGAIN writes are temporarily blocked");
@@ -179,7 +179,8 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   void Step(Call& call) {
     const CommandSpec* const spec = env_.meter->commands().Lookup(call.argv);
     env_.loop->loops().acl().Refresh(&user_);
-    ScriptRun run(&env_, call, user_, keys_, flags_, /*may_restart=*/false);
+    // A step is one command, so it needs no locks for later ones.
+    ScriptRun run(&env_, call, user_, keys_, flags_ | kScriptKeepsToKeys, /*may_restart=*/false);
     if (spec != nullptr && on_copies_) {
       if (std::string_view(spec->name).ends_with("publish")) return call.reply->Integer(0);  // nobody is to hear it
       if (spec->scope != Scope::kSession) call.shard = copies_.For(call, *spec, call.argv);

@@ -15,7 +15,6 @@
 namespace skein::node {
 namespace {
 
-constexpr size_t kLargestInspectedSource = size_t{256} << 10;
 // With these, a script can reach KEYS or redis.call without naming them.
 constexpr std::string_view kReflectiveNames[] = {"_G", "debug", "getfenv", "load", "loadstring", "setfenv"};
 constexpr std::string_view kCommandsWithoutData[] = {"echo", "ping", "publish", "spublish", "time"};
@@ -67,17 +66,22 @@ ScriptProof ProveCall(const CallArguments& call, absl::FunctionRef<const Command
   const std::string_view words[] = {call.list[0].literal, call.size() > 1 ? call.list[1].literal : ""};
   const CommandSpec* const spec = lookup({words, words[1].empty() ? 1U : 2U});
   if (spec == nullptr || !spec->subcommands.empty()) return {};
+  const std::string_view name = spec->name;
+  ScriptProof proof{.only_keyed_commands = spec->scope == Scope::kSession || !spec->keys.empty(),
+                    .one_database = name != "move" && (name != "copy" || (call.size() <= 4 && !call.open_ended))};
   if (spec->scope == Scope::kSession && spec->parent == nullptr) {
-    const std::string_view name = spec->name;
-    if (std::ranges::count(kCommandsWithoutData, name) != 0) return {ScriptReach::kDeclaredKeys, true};
+    if (std::ranges::count(kCommandsWithoutData, name) != 0) proof.reach = ScriptReach::kDeclaredKeys;
     // In a whole database, the same key has another slot.
-    return {ScriptReach::kAnything, name != "select"};
+    proof.keeps_to_keys = name != "select";
+    return proof;
   }
-  const bool first = !spec->keys.empty() && call.DeclaresFirst(spec->keys.front());
-  if (!UsesOnlyItsKeys(*spec)) return {ScriptReach::kAnything, first};
-  if (!first) return {ScriptReach::kAnyKeys, false};
+  proof.keeps_to_keys = !spec->keys.empty() && call.DeclaresFirst(spec->keys.front());
+  if (!UsesOnlyItsKeys(*spec)) return proof;
   const bool all = std::ranges::all_of(spec->keys, [&](const KeySpec& keys) { return call.DeclaresAll(keys); });
-  return {all ? ScriptReach::kDeclaredKeys : ScriptReach::kDeclaredFirstKeys, true};
+  proof.reach = all                   ? ScriptReach::kDeclaredKeys
+                : proof.keeps_to_keys ? ScriptReach::kDeclaredFirstKeys
+                                      : ScriptReach::kAnyKeys;
+  return proof;
 }
 
 // The proof ignores scopes: a name counts as a key only if every value that the source gives it is one. It relies on
@@ -86,7 +90,7 @@ class DeclaredKeysProof {
  public:
   explicit DeclaredKeysProof(std::vector<LuaToken> tokens) : tokens_(std::move(tokens)) {
     for (size_t i = 0; i < tokens_.size(); ++i) {
-      if (at(i).Is("=")) NoteTargetsBefore(i);
+      if (at(i).Is("=")) ForEachAssignedVariable(tokens_, i, [this](std::string_view name) { ++bindings_[name]; });
       if (at(i).Is("for")) NoteLoop(i);
       if (at(i).Is("function")) NoteFunction(i);
       if (at(i).Is("local")) NoteLocals(i);
@@ -95,14 +99,15 @@ class DeclaredKeysProof {
   }
 
   ScriptProof Prove(absl::FunctionRef<const CommandSpec*(Args)> lookup) const {
-    ScriptProof proof{ScriptReach::kDeclaredKeys, true};
+    ScriptProof proof{ScriptReach::kDeclaredKeys, true, true, true};
     const auto limit_to = [&proof](ScriptProof part) {
-      proof = {std::max(proof.reach, part.reach), proof.keeps_to_keys && part.keeps_to_keys};
+      proof = {std::max(proof.reach, part.reach), proof.keeps_to_keys && part.keeps_to_keys,
+               proof.only_keyed_commands && part.only_keyed_commands, proof.one_database && part.one_database};
     };
     for (size_t i = 0; i < tokens_.size(); ++i) {
       if (!IsVariable(i)) continue;
       if (std::ranges::count(kReflectiveNames, at(i).text) != 0 || (IsApi(i) && !at(i + 1).Is("."))) return {};
-      if (at(i).Is("KEYS") && !OnlyReadsKeys(i)) limit_to({ScriptReach::kAnyKeys, false});
+      if (at(i).Is("KEYS") && !OnlyReadsKeys(i)) limit_to({ScriptReach::kAnyKeys, false, true, true});
       if (IsCallFunction(i) && !DeclaresAlias(i - 3)) limit_to(ProveCall(ArgumentsAt(i + 3), lookup));
       if (aliases_.contains(at(i).text) && !DeclaresAlias(i - 1)) limit_to(ProveCall(ArgumentsAt(i + 1), lookup));
     }
@@ -113,8 +118,7 @@ class DeclaredKeysProof {
   using Kind = LuaToken::Kind;
 
   const LuaToken& at(size_t i) const { return tokens_[std::min(i, tokens_.size() - 1)]; }
-  bool IsField(size_t i) const { return at(i - 1).Is(".") || at(i - 1).Is(":"); }
-  bool IsVariable(size_t i) const { return at(i).kind == Kind::kName && !IsField(i); }
+  bool IsVariable(size_t i) const { return IsLuaVariable(tokens_, i); }
   // Returns the index after KEYS[...] if that begins at `i`, and otherwise 0.
   size_t AfterElementOfKeys(size_t i) const {
     return at(i).Is("KEYS") && at(i + 1).Is("[") ? at(i + 1).partner + 1 : 0;
@@ -148,20 +152,7 @@ class DeclaredKeysProof {
                                            PassesKeysTo("unpack", i - 2) || IteratesOverKeys(i - 3));
   }
 
-  // Walks back over the targets of an assignment, such as "a, b.c[d]", and notes the variable that each begins with.
-  void NoteTargetsBefore(size_t i) {
-    for (--i; at(i).kind == Kind::kName || at(i).kind == Kind::kString || at(i).closes();) {
-      if (at(i).closes()) i = at(i).partner;
-      if (IsVariable(i)) ++bindings_[at(i).text];
-      if (IsField(i) || at(i - 1).Is(",")) {
-        i -= 2;
-      } else if (at(i--).kind == Kind::kName) {
-        return;
-      }
-    }
-  }
-
-  // Notes the names of a list, unless NoteTargetsBefore does. Returns the index after the list.
+  // Notes the names of a list, unless they are the targets of an assignment. Returns the index after the list.
   size_t NoteNameList(size_t first) {
     size_t end = first;
     while (at(end).kind == Kind::kName && at(++end).Is(",")) ++end;
@@ -243,13 +234,15 @@ class DeclaredKeysProof {
 }  // namespace
 
 ScriptProof ProveScript(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup) {
-  if (source.size() > kLargestInspectedSource) return {};
   std::optional<std::vector<LuaToken>> tokens = TokenizeLua(source);
   return tokens.has_value() ? DeclaredKeysProof(*std::move(tokens)).Prove(lookup) : ScriptProof{};
 }
 
-ScriptReach ProveLibrary(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup) {
-  return std::max(ProveScript(source, lookup).reach, ScriptReach::kAnyKeys);
+ScriptProof ProveLibrary(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup) {
+  ScriptProof proof = ProveScript(source, lookup);
+  proof.reach = std::max(proof.reach, ScriptReach::kAnyKeys);
+  proof.keeps_to_keys = false;
+  return proof;
 }
 
 }  // namespace skein::node

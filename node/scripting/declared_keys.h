@@ -15,6 +15,10 @@ struct ScriptProof {
   // Whether each call has an element of KEYS as its first key, or is a session command other than SELECT. Unlike
   // kDeclaredFirstKeys, this allows commands such as SORT, which stay in the storage shard of that key.
   bool keeps_to_keys = false;
+  // Whether each call is a command on keys or a session command, unlike DBSIZE for example.
+  bool only_keyed_commands = false;
+  // Whether no call names another database, as MOVE does. Only meaningful with kDeclaredKeys.
+  bool one_database = false;
 };
 
 // Nothing is proven unless every call names its command in quotes. A key counts as declared if it is KEYS[...],
@@ -23,9 +27,9 @@ struct ScriptProof {
 // The source must have compiled, and must not have its shebang. `lookup` returns null for an unknown command.
 ScriptProof ProveScript(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup);
 
-// The same for all functions of a library. The result is at best kAnyKeys, because a library can keep the keys of one
+// The same for all functions of a library. The reach is at best kAnyKeys, because a library can keep the keys of one
 // call for a later one.
-ScriptReach ProveLibrary(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup);
+ScriptProof ProveLibrary(std::string_view source, absl::FunctionRef<const CommandSpec*(Args)> lookup);
 
 }  // namespace skein::node
 

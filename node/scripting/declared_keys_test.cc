@@ -176,8 +176,21 @@ TEST(DeclaredKeys, SomeCommandsOnlyKeepToTheStorageShard) {
 }
 
 TEST(DeclaredKeys, ALibraryDeclaresNoKeys) {
-  EXPECT_EQ(ProveLibrary("local function f() redis.call('incr', KEYS[1]) end", FindTestCommand), ScriptReach::kAnyKeys);
-  EXPECT_EQ(ProveLibrary("local function f() redis.call('dbsize') end", FindTestCommand), ScriptReach::kAnything);
+  EXPECT_EQ(ProveLibrary("local function f() redis.call('incr', KEYS[1]) end", FindTestCommand).reach,
+            ScriptReach::kAnyKeys);
+  EXPECT_EQ(ProveLibrary("local function f() redis.call('dbsize') end", FindTestCommand).reach, ScriptReach::kAnything);
+}
+
+TEST(DeclaredKeys, NoCommandOnAllKeysCanBeHidden) {
+  for (const char* const source :
+       {"redis.call('dbsize')", "redis['call']('db' .. 'size')", "local r = redis r.call(ARGV[1])",
+        "loadstring(ARGV[1])()", "local call = redis.call call('DBSIZE')"}) {
+    EXPECT_FALSE(ProveScript(source, FindTestCommand).only_keyed_commands) << source;
+  }
+  for (const char* const source : {"local call = redis.call call('incr', ARGV[1] .. 'keys')", "redis.call('xread')",
+                                   "redis.call('select', 1) table.remove(KEYS)"}) {
+    EXPECT_TRUE(ProveScript(source, FindTestCommand).only_keyed_commands) << source;
+  }
 }
 
 }  // namespace

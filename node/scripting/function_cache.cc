@@ -48,7 +48,7 @@ bool FunctionCache::AnyCase::operator()(std::string_view a, std::string_view b) 
 
 Vm& FunctionCache::vm() {
   if (vm_ == nullptr) {
-    vm_ = std::make_unique<Vm>(Vm::Kind::kFunctions);
+    vm_ = std::make_unique<Vm>(Vm::Kind::kFunctions, &sources_->json_settings());
     vm_->set_memory_limit(memory_limit_);
   }
   return *vm_;
@@ -69,7 +69,31 @@ absl::StatusOr<std::vector<Routine>> FunctionCache::Load(std::string_view source
 
 void FunctionCache::Rebuild() {
   version_ = sources_->version();
-  const storage::Libraries sources = sources_->Get();
+  Compile(sources_->Get());
+}
+
+void FunctionCache::FollowStateful(const FunctionCache& current) {
+  if (version_ != 0 && version_ == current.version_) return;
+  version_ = current.version_;
+  storage::Libraries sources;
+  for (const auto& [name, library] : current.libraries_) {
+    if (!library.functions.empty() && library.functions.front().keeps_state) sources[name] = library.source;
+  }
+  Compile(sources);
+}
+
+void FunctionCache::Inspect(Library* library) {
+  const std::string_view source = WithoutShebang(*library->source);
+  const ScriptProof proof = ProveLibrary(source, lookup_);
+  const bool keeps_state = vm().MayKeepState(source, library->functions);
+  for (Routine& function : library->functions) {
+    function.flags |= proof.only_keyed_commands ? 0 : kScriptNamesAllKeys;
+    function.reach = proof.reach;
+    function.keeps_state = keeps_state;
+  }
+}
+
+void FunctionCache::Compile(const storage::Libraries& sources) {
   functions_.clear();
   std::erase_if(libraries_, [&](const auto& entry) {
     const auto found = sources.find(entry.first);
@@ -82,12 +106,7 @@ void FunctionCache::Rebuild() {
       absl::StatusOr<std::vector<Routine>> functions = Load(*source, kAcceptedLoadMs);
       if (functions.ok()) {
         library.functions = *std::move(functions);
-        const uint8_t found = FindAllKeysCommand(*library.source);
-        const ScriptReach reach = lookup_ ? ProveLibrary(WithoutShebang(*source), lookup_) : ScriptReach::kAnything;
-        for (Routine& function : library.functions) {
-          function.flags |= found;
-          function.reach = reach;
-        }
+        if (lookup_) Inspect(&library);
       } else {
         LOG(ERROR) << "the function library " << storage::QuoteUserData(name)
                    << " is kept, but does not load; fix it with FUNCTION LOAD REPLACE: "
@@ -131,8 +150,7 @@ const Routine* FunctionCache::Find(std::string_view name) const {
   return found == functions_.end() ? nullptr : found->second;
 }
 
-void FunctionCache::Tidy() {
-  Update();
+void FunctionCache::CollectSome() {
   if (vm_ != nullptr) vm_->CollectSome();
 }
 

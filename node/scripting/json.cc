@@ -4,6 +4,7 @@
 
 #include "node/scripting/codecs.h"
 #include "node/scripting/json_arrays.h"
+#include "node/scripting/state.h"
 
 namespace skein::node::lua {
 
@@ -12,6 +13,10 @@ extern "C" int luaopen_cjson(lua_State* lua);
 namespace {
 
 constexpr char kTagsArrays[] = "decode_array_with_array_mt";
+// Each of these functions sets the values that it is given, and returns the current ones.
+constexpr const char* kSettings[] = {"decode_invalid_numbers", "decode_max_depth", "encode_invalid_numbers",
+                                     "encode_keep_buffer",     "encode_max_depth", "encode_number_precision",
+                                     "encode_sparse_array",    kTagsArrays};
 constexpr int kMaxDepth = 1000;
 constexpr double kScalarBytes = 24;  // a number, with what stands between values
 constexpr double kEscapeBytes = 6;   // of one byte in a string
@@ -104,6 +109,11 @@ int SetTagsArrays(lua_State* lua) {
   return 1;
 }
 
+int Configure(lua_State* lua) {
+  if (lua_gettop(lua) != 0) State::Of(lua).configured_json = true;
+  return CallGuarded(lua);
+}
+
 int New(lua_State* lua) {
   PushJson(lua);
   return 1;
@@ -118,6 +128,7 @@ void PushJson(lua_State* lua) {
   Guard(lua, "decode", Decode);
   SetFunction(lua, "new", New);
   SetFunction(lua, kTagsArrays, SetTagsArrays);
+  for (const char* name : kSettings) Guard(lua, name, Configure);
   // What these functions share, where no script can replace it.
   lua_newtable(lua);
   lua_getfield(lua, -2, "encode_sparse_array");
@@ -129,6 +140,28 @@ void PushJson(lua_State* lua) {
     lua_pop(lua, 1);
   }
   lua_pop(lua, 1);
+}
+
+JsonSettings::Values ReadJsonSettings(lua_State* lua) {
+  JsonSettings::Values values;
+  const int top = lua_gettop(lua);
+  for (const char* name : kSettings) {
+    lua_getfield(lua, top, name);
+    lua_call(lua, 0, LUA_MULTRET);
+    for (int i = top + 1; i <= lua_gettop(lua); ++i) {
+      values[name].emplace_back(!lua_isboolean(lua, i) ? ToText(lua, i) : lua_toboolean(lua, i) != 0 ? "on" : "off");
+    }
+    lua_settop(lua, top);
+  }
+  return values;
+}
+
+void WriteJsonSettings(lua_State* lua, const JsonSettings::Values& values) {
+  for (const auto& [name, arguments] : values) {
+    lua_getfield(lua, -1, name.c_str());
+    for (const std::string& argument : arguments) Push(lua, argument);
+    lua_call(lua, static_cast<int>(arguments.size()), 0);
+  }
 }
 
 }  // namespace skein::node::lua

@@ -23,7 +23,8 @@ class ScriptRun;
 
 class LoopScripts final : public Scripts, public ScriptEngine {
  public:
-  LoopScripts(const ScriptEnvironment& env, ScriptSources* scripts, LibrarySources* libraries);
+  LoopScripts(const ScriptEnvironment& env, ScriptSources* scripts, LibrarySources* libraries,
+              StatefulLibraries* stateful);
   ~LoopScripts() override;
 
   // ---- Scripts
@@ -36,7 +37,8 @@ class LoopScripts final : public Scripts, public ScriptEngine {
 
   // ---- ScriptEngine
   Traits Inspect(const CommandSpec& spec, Args argv, uint32_t db) override;
-  ScriptRetry TakeRetry() override { return std::exchange(retry_, ScriptRetry::kNo); }
+  bool LibrariesChanged() const override { return functions_.outdated(); }
+  bool TakeRestart() override { return std::exchange(restart_, false); }
   const char* overdue() const override;
   int64_t running_ms() const override;
   void Debug(ClientSession& s, const CommandSpec* spec, Args argv) override;
@@ -50,12 +52,17 @@ class LoopScripts final : public Scripts, public ScriptEngine {
   const Routine* Find(const CommandSpec& spec, std::string_view word, ReplyWriter* reply);
   // Like Find, but also checks that this command may run the routine. Stores the number of keys in `keys`.
   const Routine* Admit(const CommandSpec& spec, Args argv, size_t* keys, ReplyWriter* reply);
+  // The shared cache, brought to the state of functions_. Needs ShardSet::lua_state_lock.
+  FunctionCache& StatefulFunctions();
+  void TidyOwnCaches();
 
   const ScriptEnvironment env_;
   ScriptCache scripts_;
   FunctionCache functions_;
+  StatefulLibraries& stateful_;
+  size_t memory_limit_ = SIZE_MAX / 2;
   ScriptRun* run_ = nullptr;  // null: none runs
-  ScriptRetry retry_ = ScriptRetry::kNo;
+  bool restart_ = false;
   std::unordered_map<uint64_t, std::unique_ptr<DebugSession>> debugged_;  // by client
 };
 

@@ -8,6 +8,7 @@
 namespace skein::node {
 namespace {
 
+constexpr size_t kLargestInspectedSource = size_t{256} << 10;
 constexpr size_t kUnclosed = std::string_view::npos;
 
 constexpr std::string_view kLuaKeywords[] = {"and", "break",    "do",     "else", "elseif", "end",   "false",
@@ -63,9 +64,14 @@ std::optional<LuaToken> FirstLuaToken(std::string_view rest) {
   return LuaToken{kSymbol, rest.substr(0, 1)};
 }
 
+bool FollowsSelector(std::span<const LuaToken> tokens, size_t i) {
+  return tokens[i - 1].Is(".") || tokens[i - 1].Is(":");
+}
+
 }  // namespace
 
 std::optional<std::vector<LuaToken>> TokenizeLua(std::string_view source) {
+  if (source.size() > kLargestInspectedSource) return std::nullopt;
   std::vector<LuaToken> tokens(1);
   std::vector<size_t> open;
   while (!source.empty()) {
@@ -88,6 +94,24 @@ std::optional<std::vector<LuaToken>> TokenizeLua(std::string_view source) {
   if (!open.empty()) return std::nullopt;
   tokens.emplace_back();
   return tokens;
+}
+
+bool IsLuaVariable(std::span<const LuaToken> tokens, size_t i) {
+  return i < tokens.size() && tokens[i].kind == LuaToken::Kind::kName && !FollowsSelector(tokens, i);
+}
+
+void ForEachAssignedVariable(std::span<const LuaToken> tokens, size_t i,
+                             absl::FunctionRef<void(std::string_view)> report) {
+  using enum LuaToken::Kind;
+  for (--i; tokens[i].kind == kName || tokens[i].kind == kString || tokens[i].closes();) {
+    if (tokens[i].closes()) i = tokens[i].partner;
+    if (IsLuaVariable(tokens, i)) report(tokens[i].text);
+    if (FollowsSelector(tokens, i) || tokens[i - 1].Is(",")) {
+      i -= 2;
+    } else if (tokens[i--].kind == kName) {
+      return;
+    }
+  }
 }
 
 }  // namespace skein::node

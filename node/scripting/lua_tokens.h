@@ -5,8 +5,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
+
+#include "absl/functional/function_ref.h"
 
 namespace skein::node {
 
@@ -24,8 +27,15 @@ struct LuaToken {
 };
 
 // The tokens refer to `source`. The first and the last are of kind kEnd, and comments are left out. Returns nothing if
-// a string, comment or bracket is not closed, or if there is a NUL byte outside of strings and comments.
+// the source exceeds 256 KiB, if a string, comment or bracket is not closed, or if there is a NUL byte outside of
+// strings and comments.
 std::optional<std::vector<LuaToken>> TokenizeLua(std::string_view source);
+
+// Whether the token at `i` is a name, and not that of a field or method.
+bool IsLuaVariable(std::span<const LuaToken> tokens, size_t i);
+// For the "=" at `i`, reports the variable that each target begins with: "a" and "b" in "a, b.c[d] = ...".
+void ForEachAssignedVariable(std::span<const LuaToken> tokens, size_t i,
+                             absl::FunctionRef<void(std::string_view)> report);
 
 }  // namespace skein::node
 

@@ -6,15 +6,6 @@ namespace {
 constexpr char kReadOnly[] = "Attempt to modify a readonly table";
 char view_mark;  // its address is a key in the metatable of every view; no script can make it
 
-bool IsView(lua_State* lua, int index) {
-  if (lua_getmetatable(lua, index) == 0) return false;
-  lua_pushlightuserdata(lua, &view_mark);
-  lua_rawget(lua, -2);
-  const bool marked = lua_toboolean(lua, -1) != 0;
-  lua_pop(lua, 2);
-  return marked;
-}
-
 int RefuseAssignment(lua_State* lua) { return luaL_error(lua, kReadOnly); }
 
 int Missing(lua_State* lua) {
@@ -50,6 +41,15 @@ int Pairs(lua_State* lua) {
 }
 
 }  // namespace
+
+bool IsView(lua_State* lua, int index) {
+  if (lua_getmetatable(lua, index) == 0) return false;
+  lua_pushlightuserdata(lua, &view_mark);
+  lua_rawget(lua, -2);
+  const bool marked = lua_toboolean(lua, -1) != 0;
+  lua_pop(lua, 2);
+  return marked;
+}
 
 void MakeView(lua_State* lua) {
   lua_newtable(lua);

@@ -11,6 +11,7 @@ namespace skein::node::lua {
 
 // Replaces the table on top by a view of it.
 void MakeView(lua_State* lua);
+bool IsView(lua_State* lua, int index);
 // Pops a table and makes the view at `index` refer to it.
 void Retarget(lua_State* lua, int index);
 // Makes reading a missing field of the table on top an error.

@@ -40,14 +40,18 @@ absl::StatusOr<Routine> ScriptCache::Compile(std::string_view source) {
   if (!flags.ok()) return flags.status();
   // Half of the memory is for running. What goes is compiled again when it is called.
   if (memory() > memory_limit_ / 2) Clear();
-  if (vm_ == nullptr) vm_ = std::make_unique<Vm>(Vm::Kind::kScripts);
+  if (vm_ == nullptr) vm_ = std::make_unique<Vm>(Vm::Kind::kScripts, &sources_->json_settings());
   vm_->set_memory_limit(memory_limit_);
   absl::StatusOr<Code> code = vm_->Compile(WithoutShebang(source));
   if (!code.ok()) return code.status();
-  uint8_t all_flags = *flags | FindAllKeysCommand(source);
   const ScriptProof proof = ProveScript(WithoutShebang(source), lookup_);
+  uint8_t all_flags = *flags | (proof.only_keyed_commands ? 0 : kScriptNamesAllKeys);
   if (MayCrossShards(all_flags) && proof.keeps_to_keys) all_flags |= kScriptKeepsToKeys;
-  return Routine{.name = {}, .flags = all_flags, .code = *std::move(code), .reach = proof.reach};
+  return Routine{.name = {},
+                 .flags = all_flags,
+                 .code = *std::move(code),
+                 .reach = proof.reach,
+                 .one_database = proof.one_database};
 }
 
 const Routine* ScriptCache::Keep(std::shared_ptr<Script> script, Routine routine) {

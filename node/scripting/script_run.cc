@@ -18,6 +18,7 @@ constexpr char kTwoSlots[] = "ERR Script attempted to access keys that do not ha
 constexpr char kSeesOneNode[] =
     "ERR In a script, this command would reach only one node of the cluster behind proxy-port: send it outside the "
     "script";
+constexpr std::string_view kUnfinished = "INDOUBT The script has not finished, but earlier writes stay in effect:";
 constexpr char kOrWholeDatabase[] = ", or use a whole database (skein-admin database HOST:PORT NUMBER whole)";
 
 bool Refuse(ReplyWriter* reply, std::string_view why) {
@@ -39,8 +40,8 @@ const char* ErrorOf(Verdict verdict) {
 
 // Whether clients take this reply to mean that the command has not run, and may repeat it.
 bool SuggestsNoEffect(std::string_view reply) {
-  constexpr std::string_view kCodes[] = {"-CLUSTERDOWN ", "-MASTERDOWN ", "-LOADING ",  "-MISCONF ",
-                                         "-NOREPLICAS ",  "-READONLY ",   "-TRYAGAIN ", "-UNBLOCKED "};
+  constexpr std::string_view kCodes[] = {"-CLUSTERDOWN ", "-MASTERDOWN ", "-LOADING ",  "-MISCONF ",  "-NOREPLICAS ",
+                                         "-OOM ",         "-READONLY ",   "-TRYAGAIN ", "-UNBLOCKED "};
   return std::ranges::any_of(kCodes, [reply](std::string_view code) { return reply.starts_with(code); });
 }
 
@@ -61,6 +62,7 @@ ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, const UserP
       keys_(keys),
       flags_(flags),
       may_restart_(may_restart),
+      follows_write_(env->executor->unit().written),
       spills_(env->outbox->spills()),
       inner_(call),
       slot_(storage::IsWhole(call.caller.db) ? storage::WholeSlot(call.caller.db)
@@ -75,6 +77,14 @@ ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, const UserP
 }
 
 void ScriptRun::Execute(Words command, ReplyWriter* reply) noexcept {
+  const bool had_written = has_written();
+  const size_t start = reply->buffer()->size();
+  RunCommand(command, reply);
+  const std::string_view answer = reply->buffer()->view().substr(start);
+  if (had_written && answer.starts_with('-') && SuggestsNoEffect(answer)) interrupted_ = true;
+}
+
+void ScriptRun::RunCommand(Words command, ReplyWriter* reply) {
   CommandInfo* const info = env_.meter->commands().Find(command);
   const CommandSpec* const spec = info == nullptr ? nullptr : info->stats.spec;
   inner_.argv = command;
@@ -84,7 +94,7 @@ void ScriptRun::Execute(Words command, ReplyWriter* reply) noexcept {
     return reply->Error("ERR Unknown Redis command called from script");
   }
   if (!MayRun(*info, command, reply)) {
-    if (retry_ == ScriptRetry::kNo) ++info->stats.rejected_calls;
+    if (!restarts_) ++info->stats.rejected_calls;
     return;
   }
   written_ = written_ || (spec->flags & kFlagWrite) != 0;
@@ -120,9 +130,12 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
   if (storage::IsAddressSpaceLimited() && !HasAddressSpace(spec, command, reply)) return false;
   if (spec.keys.empty() && ExpectsWholeCluster() && MissesOtherNodes(spec, command))
     return Refuse(reply, std::string(kSeesOneNode) + (CoversDatabase(spec) ? kOrWholeDatabase : ""));
-  if (spec.scope == Scope::kSession) return true;
+  if (spec.scope == Scope::kSession) return !info.publishes || JoinAll(reply);
   if (env_.locks->shared().active() && !info.keeps_to_keys) return ExceedSlots(storage::kNoSlot, reply);
-  return spec.keys.empty() ? MayTouchAll(spec, command, reply) : MayTouchKeys(info, command, reply);
+  if (!(spec.keys.empty() ? MayTouchAll(spec, command, reply) : MayTouchKeys(info, command, reply))) return false;
+  if ((spec.flags & kFlagWrite) == 0 || has_written() || MayBeginToWrite(spec, reply)) return true;
+  write_refused_ = true;
+  return false;
 }
 
 bool ScriptRun::ExpectsWholeCluster() const { return call_.session != nullptr && call_.session->state().forwarded; }
@@ -155,36 +168,27 @@ bool ScriptRun::HasAddressSpace(const CommandSpec& spec, Words command, ReplyWri
   return true;
 }
 
-// A failed log stops a script only before its first write, because one that has begun to write must be able to finish.
-absl::Status ScriptRun::CheckLogs(ShardHost& host) const {
-  if (written_) return absl::OkStatus();
-  if (absl::Status room = env_.executor->MayWrite(host); absl::IsFailedPrecondition(room)) return room;
-  if (!MayCrossShards(flags_)) return absl::OkStatus();
-  for (const ShardHost* other : shards_.hosts()) {
-    const storage::Log* const log = other == &host ? nullptr : other->current_log();
-    if (log == nullptr) continue;
-    if (absl::Status room = log->MayWrite(); absl::IsFailedPrecondition(room)) return room;
-  }
-  return absl::OkStatus();
+bool ScriptRun::AcceptsWrites(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply) {
+  const ShardWork work{&spec, &spec, call_.caller, {}, nullptr, storage::kNoSlot, false};
+  if (IsRefusal(env_.executor->CheckServes(work, host, reply))) return false;
+  if (const absl::Status room = env_.executor->MayWrite(host); absl::IsFailedPrecondition(room))
+    return Refuse(reply, TextOf(room));
+  return !host.shared_state().frozen || Refuse(reply, kFrozen);
 }
 
-// Checked once for each storage shard that it writes to.
-bool ScriptRun::MayWrite(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply) {
-  if (std::ranges::find(writable_, &host) != writable_.end()) return true;
-  Executor& executor = *env_.executor;
-  const ShardWork work{&spec, &spec, call_.caller, {}, nullptr, storage::kNoSlot, false};
-  if (IsRefusal(executor.CheckServes(work, host, reply))) return false;
-  if (const absl::Status logs = CheckLogs(host); !logs.ok()) return Refuse(reply, TextOf(logs));
-  if (host.shared_state().frozen) return Refuse(reply, kFrozen);
-  if (!written_) {
-    const bool needs_memory = (flags_ & kScriptUndeclared) != 0 && (spec.flags & kFlagDenyOom) != 0;
-    if (needs_memory && executor.unit().over_memory) return Refuse(reply, kOutOfMemory);
-    const bool may_wait = !env_.locks->shared().active() && MayCrossShards(flags_) &&
-                          executor.unit().hosts.size() < shards_.count() && env_.loop->loops().count() > 1;
-    if (may_wait && restartable() && !env_.locks->TryLockCrossShard())
-      return Restart(ScriptRetry::kCrossShardLock, reply);
-  }
-  writable_.push_back(&host);
+bool ScriptRun::MayBeginToWrite(const CommandSpec& spec, ReplyWriter* reply) {
+  const Executor::Unit& unit = env_.executor->unit();
+  // The other commands of the transaction write in any case.
+  if (call_.caller.queued && unit.admits_writes) return true;
+  if (!JoinAll(reply)) return false;
+  if (!std::ranges::all_of(unit.hosts, [&](ShardHost* host) { return AcceptsWrites(spec, *host, reply); }))
+    return false;
+  if ((flags_ & kScriptUndeclared) != 0 && (spec.flags & kFlagDenyOom) != 0 && unit.over_memory)
+    return Refuse(reply, kOutOfMemory);
+  if (unit.write_refused) return Refuse(reply, "ERR An earlier script of the transaction was not allowed to write");
+  // See ShardWork::writes_undeclared. A script without keys has no slot until it runs.
+  if (keys_.empty() && slot_ != storage::kNoSlot && shards_.OfSlot(slot_).shared_state().gate.routing->Moving(slot_))
+    return Refuse(reply, "TRYAGAIN The script does not declare its keys, and their slot is being migrated");
   return true;
 }
 
@@ -200,7 +204,7 @@ bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter
   }
   // Without valid keys the command itself finds the error, on any shard.
   if (!FindKeys(spec, command, &positions_) || positions_.empty())
-    return Use(spec, *env_.executor->unit().hosts.front(), reply);
+    return Use(*env_.executor->unit().hosts.front(), reply);
   const uint16_t first = storage::KeySlot(db(), command[positions_[0]]);
   return std::ranges::all_of(positions_, [&](uint32_t i) {
     const uint16_t slot = i == positions_[0] ? first : storage::KeySlot(db(), command[i]);
@@ -212,21 +216,21 @@ bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter
 bool ScriptRun::MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter* reply) {
   env_.executor->unit().beyond_slot = true;
   if (storage::IsWhole(db()) && CoversDatabase(spec) && (spec.flags & kFlagWrite) == 0)
-    return Use(spec, shards_.OfSlot(slot_), reply);
+    return Use(shards_.OfSlot(slot_), reply);
   if (const std::optional<uint16_t> slot = spec.route != nullptr ? spec.route(command) : std::nullopt) {
-    return Use(spec, shards_.OfSlot(*slot), reply);
+    return Use(shards_.OfSlot(*slot), reply);
   }
   if (spec.scope == Scope::kShard) return true;  // it only writes its error
-  return std::ranges::all_of(shards_.hosts(), [&](ShardHost* host) { return Use(spec, *host, reply); });
+  return std::ranges::all_of(shards_.hosts(), [&](ShardHost* host) { return Use(*host, reply); });
 }
 
 bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t slot, ReplyWriter* reply) {
   ShardHost& host = shards_.OfSlot(slot);
   if (slot == slot_ && Holds(host) && host.shared_state().gate.routing->Plain(slot)) [[likely]]
-    return Use(spec, host, reply);
-  if (Sharded(*call_.config) && slot != slot_ && slot_ != storage::kNoSlot && (flags_ & kScriptCrossSlot) == 0 &&
-      env_.home->routing().state(slot) != SlotState::kForeign) {
-    return RefuseOtherSlot(reply, kTwoSlots, ExpectsWholeCluster());
+    return Use(host, reply);
+  if (Sharded(*call_.config) && slot != slot_ && slot_ != storage::kNoSlot && (flags_ & kScriptCrossSlot) == 0) {
+    const bool foreign = env_.home->routing().state(slot) == SlotState::kForeign;
+    return RefuseOtherSlot(reply, foreign ? ErrorOf(Verdict::kMoved) : kTwoSlots, ExpectsWholeCluster());
   }
   if (SharedLocks& shared = env_.locks->shared(); shared.active() && !shared.slots().Holds(slot))
     return ExceedSlots(slot, reply);
@@ -252,12 +256,11 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
   }
   if (slot != slot_) env_.executor->unit().beyond_slot = true;
   if (slot_ == storage::kNoSlot) slot_ = slot;
-  return Use(spec, host, reply);
+  return Use(host, reply);
 }
 
-bool ScriptRun::Use(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply) {
+bool ScriptRun::Use(ShardHost& host, ReplyWriter* reply) {
   if (!Holds(host) && !Join(host, reply)) return false;
-  if ((spec.flags & kFlagWrite) != 0 && !MayWrite(spec, host, reply)) return false;
   if (scratch_ != nullptr && scratch_->index() != host.index) {
     return Refuse(reply, "ERR keys of several storage shards can only be debugged after SCRIPT DEBUG SYNC");
   }
@@ -265,31 +268,35 @@ bool ScriptRun::Use(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply
   return true;
 }
 
+bool ScriptRun::JoinAll(ReplyWriter* reply) {
+  if (!MayCrossShards(flags_)) return true;
+  needed_all_shards_ = true;
+  return std::ranges::all_of(shards_.hosts(), [&](ShardHost* host) { return Holds(*host) || Join(*host, reply); });
+}
+
 bool ScriptRun::Join(ShardHost& host, ReplyWriter* reply) {
+  DCHECK(!has_written());
   ShardLocks& locks = *env_.locks;
   Executor& executor = *env_.executor;
-  const auto meanwhile = [this] {
-    OnProgress();
-    return aborted().empty();
-  };
-  if (restartable() ? !locks.TryLock(host) : !locks.LockInPlace(host, meanwhile)) {
-    if (restartable()) return Restart(ScriptRetry::kAllShards, reply);
-    return Refuse(reply, !aborted().empty()
-                             ? aborted()
-                             : "TRYAGAIN another script waits for this one's keys: declare allow-cross-slot-keys "
-                               "in a script that uses all keys after a write");
+  if (!locks.TryLock(host)) {
+    if (restartable()) return Restart(reply);
+    // Only a step of the debugger gets here. No loop blocks on a lock that is held long, so there is no deadlock.
+    locks.MarkLong();
+    if (!locks.Lock(host)) return Refuse(reply, "TRYAGAIN another script is using these keys");
   }
   const ShardWork work{call_.spec,   &JudgedAs(executor.unit().may_write ? uint32_t{kFlagMayReplicate} : 0),
                        call_.caller, {},
                        nullptr,      storage::kNoSlot,
                        false};
   const bool held = host.shared_state().holds.Holds(work);
-  const bool waits = held || executor.Lags(host) || (work.may_write() && absl::IsUnavailable(executor.MayWrite(host)));
+  const bool waits = held || executor.Lags(host) ||
+                     (work.may_write() && (!Executor::HaveSameView(host, *executor.unit().hosts.front()) ||
+                                           absl::IsUnavailable(executor.MayWrite(host))));
   // The checks of a script that starts with all shards can wait.
   const bool restarts = waits && restartable();
   if (restarts || held || host.loading()) {
     locks.Unlock(host);
-    if (restarts) return Restart(ScriptRetry::kAllShards, reply);
+    if (restarts) return Restart(reply);
     return Refuse(reply, held ? "TRYAGAIN keys that the script may use are being migrated" : kLoading);
   }
   executor.Join(host);
@@ -297,39 +304,42 @@ bool ScriptRun::Join(ShardHost& host, ReplyWriter* reply) {
 }
 
 bool ScriptRun::ExceedSlots(uint16_t slot, ReplyWriter* reply) {
-  if (restartable()) return Restart(ScriptRetry::kAllShards, reply);
+  if (restartable() && env_.outbox->spills() == spills_) return Restart(reply);
   // The proof leaves only a key of another node, which would be refused under any lock.
   DCHECK(slot != storage::kNoSlot && env_.home->routing().state(slot) == SlotState::kForeign);
   return RefuseOtherSlot(reply, ErrorOf(Verdict::kMoved), ExpectsWholeCluster());
 }
 
-bool ScriptRun::Restart(ScriptRetry with, ReplyWriter* reply) {
-  retry_ = with;
+bool ScriptRun::Restart(ReplyWriter* reply) {
+  restarts_ = true;
   Abort("ERR the script starts again");
   return Refuse(reply, aborted());
 }
 
-ScriptRetry ScriptRun::End(size_t start) {
-  if (retry_ != ScriptRetry::kNo) return retry_;
+void ScriptRun::End(size_t start) {
+  Executor& executor = *env_.executor;
+  if (write_refused_ && !written_) executor.unit().write_refused = true;
   env_.loop->FreshenClock();
-  const auto outdated = [this] { return long_.attended() && env_.executor->Outdated(*writable_.front(), slot_); };
-  if (written_ && (!env_.executor->HasLease() || (!writable_.empty() && outdated()))) {
-    call_.reply->buffer()->Truncate(start);
+  if (!has_written()) return;
+  Buffer& out = *call_.reply->buffer();
+  const auto outdated = [&](ShardHost* host) { return executor.Outdated(*host, slot_); };
+  if (written_ &&
+      (!executor.HasLease() || (long_.attended() && std::ranges::any_of(executor.unit().hosts, outdated)))) {
+    out.Truncate(start);
     call_.reply->Error(
         "UNBLOCKED this node has lost the right to write while the script ran: what it wrote may be lost");
   }
-  Buffer& out = *call_.reply->buffer();
-  if (written_ && start < out.size() && SuggestsNoEffect(out.view().substr(start))) {
-    const std::string error = InDoubt(out.view().substr(start, out.view().find('\r', start) - start));
-    out.Truncate(start);
-    call_.reply->Error(error);
-  }
-  return ScriptRetry::kNo;
+  if (start >= out.size() || !SuggestsNoEffect(out.view().substr(start))) return;
+  const std::string_view error = out.view().substr(start, out.view().find('\r', start) - start);
+  const bool unfinished = interrupted_ || error.substr(1).starts_with(kScriptOutOfMemory);
+  const std::string in_doubt = InDoubt(error, unfinished ? kUnfinished : kInDoubt);
+  out.Truncate(start);
+  call_.reply->Error(in_doubt);
 }
 
 bool ScriptRun::DelaysFailover() const {
   const bus::Topology* const known = env_.home->routing().topology();
-  if (written_ || known == nullptr || known->me().primary) return false;
+  if (has_written() || known == nullptr || known->me().primary) return false;
   const bus::TopologyPtr newest = call_.node->topology();
   if (newest->me().primary) return true;
   const bus::NodeIndex primary = newest->me().primary_index;
@@ -341,7 +351,7 @@ RunningScript ScriptRun::Describe() const {
           .command = call_.argv,
           .caller = call_.caller,
           .is_function = CallsFunction(*call_.spec),
-          .has_written = written_,
+          .has_written = has_written(),
           .duration_ms = long_.duration_ms()};
 }
 

@@ -62,12 +62,6 @@ bool MayCallAnyOf(std::string_view source, std::span<const std::string_view> nam
 
 }  // namespace
 
-uint8_t FindAllKeysCommand(std::string_view source) {
-  constexpr std::string_view kNames[] = {"countkeysinslot", "dbsize", "flushall",  "flushdb",
-                                         "getkeysinslot",   "keys",   "randomkey", "scan"};
-  return MayCallAnyOf(source, kNames) ? kScriptNamesAllKeys : 0;
-}
-
 bool SourceMayPublish(std::string_view source) {
   constexpr std::string_view kNames[] = {"publish", "call", "pcall"};  // also redis['call']
   return MayCallAnyOf(source, kNames) || source.find("loadstring") != std::string_view::npos;

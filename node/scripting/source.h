@@ -19,7 +19,7 @@ enum ScriptFlag : uint8_t {
   kScriptNoCluster = 8,
   kScriptCrossSlot = 16,
   kScriptUndeclared = 32,    // no shebang, so each command is checked when it is called
-  kScriptNamesAllKeys = 64,  // its source names a command on all keys, such as DBSIZE
+  kScriptNamesAllKeys = 64,  // see ScriptProof::only_keyed_commands
   kScriptKeepsToKeys = 128,  // see ScriptProof::keeps_to_keys
 };
 inline constexpr std::pair<std::string_view, ScriptFlag> kScriptFlagWords[] = {
@@ -37,8 +37,6 @@ inline constexpr char kBadName[] =
 constexpr bool MayCrossShards(uint8_t flags) {
   return (flags & kScriptKeepsToKeys) == 0 && (flags & (kScriptCrossSlot | kScriptNamesAllKeys)) != 0;
 }
-// Returns kScriptNamesAllKeys if the source quotes the name of a command on all keys, or computes a command name.
-uint8_t FindAllKeysCommand(std::string_view source);
 // Whether the script may call PUBLISH. This is assumed if it computes a command name or uses loadstring.
 bool SourceMayPublish(std::string_view source);
 

@@ -3,6 +3,8 @@
 #define SKEIN_NODE_SCRIPTING_STATE_H_
 
 #include <array>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,7 +41,9 @@ struct State {
   ScriptHost* host = nullptr;
   std::vector<Routine>* registered = nullptr;  // null: no library is being loaded
   int resp = 2;
-  std::string failed_at;  // "@user_script:3"
+  std::string failed_at;           // "@user_script:3"
+  std::optional<uint64_t> random;  // the state of math.random, once the run has called math.randomseed
+  bool configured_json = false;    // The run may have changed a setting of cjson.
 
   // ---- Buffers for one command, reused to avoid allocations
   std::vector<std::string_view> words;

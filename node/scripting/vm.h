@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "node/api/key_reach.h"
 #include "node/resp/reply.h"
+#include "node/scripting/json_settings.h"
 
 namespace skein::node {
 
@@ -22,6 +23,8 @@ namespace lua {
 struct State;  // node/scripting/state.h
 class Tracer;
 }  // namespace lua
+
+inline constexpr char kScriptOutOfMemory[] = "OOM the script needs more memory than script-memory-limit allows";
 
 // The result of redis.acl_check_cmd.
 enum class AclAnswer : uint8_t { kUnknownCommand, kWrongArity, kDenied, kAllowed };
@@ -69,13 +72,18 @@ struct Routine {
   Code code;
   std::optional<std::string> description = {};
   ScriptReach reach = ScriptReach::kAnything;
+  bool one_database = false;  // see ScriptProof
+  bool keeps_state = false;   // It is a function whose library may change its own variables or tables.
+  // Its last run on this loop has locked all storage shards, so the next one probably has to.
+  mutable bool needed_all_shards = false;
 };
 
 class Vm {
  public:
   // Scripts get their keys and arguments in the globals KEYS and ARGV; functions get them as parameters.
   enum class Kind : uint8_t { kScripts, kFunctions };
-  explicit Vm(Kind kind);
+  // Changes to cjson's settings are shared through `json`, which must outlive the VM. Null keeps them private.
+  explicit Vm(Kind kind, JsonSettings* json = nullptr);
   ~Vm();
 
   // Limits the VM's total memory, and the size of a reply. An allocation above the limit raises an error.
@@ -90,13 +98,22 @@ class Vm {
   absl::StatusOr<Code> Compile(std::string_view script);
   // Runs the library, which registers its functions. Calls only OnProgress on the host.
   absl::StatusOr<std::vector<Routine>> LoadLibrary(std::string_view library, ScriptHost* host);
+  // Whether a call of one of these functions could affect a later call. None of them may have run yet.
+  bool MayKeepState(std::string_view library, std::span<const Routine> functions);
 
   // Writes one reply, when the routine has ended.
   void Run(const Routine& routine, ScriptHost::Words keys, ScriptHost::Words arguments, ScriptHost* host,
            ReplyWriter* reply);
 
  private:
+  // These exchange the state that outlasts a run with the other VMs.
+  void AdoptJsonSettings();
+  void ShareChanges(bool aborted);
+
   const Kind kind_;
+  JsonSettings* const json_;
+  JsonSettings::Values json_defaults_, json_values_;  // the latter as of the run's start
+  uint64_t json_version_ = 0;
   const std::unique_ptr<lua::State> state_;
   size_t after_collection_ = 0;  // memory() after the last complete cycle of CollectSome
   size_t collected_ = 0;         // memory() when a cycle last freed nothing

@@ -52,7 +52,7 @@ LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& s
       busy_({services.shutdown, &loop_, &locks_, &connections_, &publisher_, &replication_, &commits_, &waits_,
              &blocking_, &dispatcher_, &forwarder_, &listener_}),
       scripts_({&loop_, &outbox_, &locks_, &home_, &meter_, &executor_, &connections_, &deferred_, &busy_},
-               &shared->scripts, &shared->libraries),
+               &shared->scripts, &shared->libraries, &shared->stateful_libraries),
       dispatcher_({&loop_, &outbox_, &locks_, &home_, &memory_, &meter_, &executor_, &connections_, &publisher_,
                    &commits_, &waits_, &blocking_, &scripts_, &sentinel_, &forwarder_}),
       migration_({node, &loop_, &locks_, &home_, &memory_, &executor_, &commits_, &deferred_, &scripts_},

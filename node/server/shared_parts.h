@@ -10,6 +10,7 @@
 #include "node/net/client_placement.h"
 #include "node/pubsub/broker.h"
 #include "node/runtime/loops.h"
+#include "node/scripting/function_cache.h"
 #include "node/scripting/sources.h"
 #include "node/search/search_service.h"
 #include "node/shards/shard_set.h"
@@ -35,6 +36,7 @@ struct SharedParts {
   Broker broker;
   ScriptSources scripts;
   LibrarySources libraries;
+  StatefulLibraries stateful_libraries{&libraries};
   mutable SearchService search;
   ShardSet shards;
   Reports reports;

@@ -47,6 +47,10 @@ bool MayWriteToSeveral(const ShardWork& work, size_t hosts) {
   return work.may_write() && (hosts > 1 || RunsScript(*work.spec) || std::ranges::any_of(work.queued, is_script));
 }
 
+constexpr char kFlushDuringCutover[] = "TRYAGAIN Slots are being handed over to another shard";
+
+bool HasSealedSlots(ShardHost* host) { return host->shard()->migration().pinned_slots().any_sealed(); }
+
 // Checks a write that may add data, even a small one. The dispatcher has seen only single commands of a transaction.
 absl::Status CheckAddressSpaceFor(const ShardWork& work) {
   if (!storage::IsAddressSpaceLimited()) return absl::OkStatus();
@@ -211,6 +215,8 @@ RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyW
         gate.routing->Decide(slot, spec, work.caller, work.multiple_keys, config.cluster_allow_reads_when_down,
                              [&] { return FindKeysOf(work, host); });
     if (verdict != Verdict::kServe) return gate.Refuse(verdict, slot, work.caller, config, reply);
+    if (work.writes_undeclared && gate.routing->Moving(slot))
+      return gate.Refuse(Verdict::kTryAgain, slot, work.caller, config, reply);
   }
   if ((write && !HasLease()) || (work.may_write() && locks_->shards().any_held_long() && Outdated(host, work.slot))) {
     return gate.Refuse(Verdict::kDown, work.slot, work.caller, config, reply);
@@ -359,6 +365,10 @@ ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const>
   if (saver_ != nullptr && saver_->unit_gate().closed() && !shared_.active() && MayWriteToSeveral(work, hosts.size()))
       [[unlikely]]
     return {WorkResult::kNoRoom};
+  // A script is routed key by key, so a change of the topology must have reached all its shards or none.
+  const auto agrees = [&](const ShardHost* host) { return HaveSameView(*host, *hosts.front()); };
+  if (hosts.size() == locks_->shards().count() && work.may_write() && !std::ranges::all_of(hosts, agrees))
+    return {WorkResult::kNoRoom};
   ShardHost* const keyed = work.slot != storage::kNoSlot ? &locks_->shards().OfSlot(work.slot) : nullptr;
   // A redirection comes before any other refusal.
   ShardDone done = keyed != nullptr ? Admit(work, *keyed, reply) : ShardDone{WorkResult::kRan};
@@ -369,7 +379,14 @@ ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const>
     done = Admit(keyless, *hosts[i], reply);
   }
   if (done.how != WorkResult::kRan) return done;
+  const auto flushes = [](const QueuedCall& call) { return ChangesAllSlots(*call.spec); };
+  if (std::ranges::any_of(work.queued, flushes) && std::ranges::any_of(hosts, HasSealedSlots)) {
+    reply->Error(kFlushDuringCutover);
+    return {WorkResult::kRefused, RefusalKind::kReroute};
+  }
   unit_.now_ms = loop_->now_unix_ms();
+  unit_.admits_writes = (work.judged_as->flags & kFlagWrite) != 0;
+  unit_.written = unit_.write_refused = false;
   unit_.may_write = work.may_write();
   unit_.beyond_slot = unit_.uses_libraries = false;
   CountLocked(1);
@@ -423,10 +440,8 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
 
 void Executor::RunOnAllShards(Call& call) {
   const std::span<ShardHost* const> hosts = locks_->shards().hosts();
-  const auto sealed = [](ShardHost* host) { return host->shard()->migration().pinned_slots().any_sealed(); };
-  if (ChangesAllSlots(*call.spec) && std::ranges::any_of(locks_->held(), sealed)) {
-    return call.reply->Error("TRYAGAIN Slots are being handed over to another shard");
-  }
+  if (ChangesAllSlots(*call.spec) && std::ranges::any_of(locks_->held(), HasSealedSlots))
+    return call.reply->Error(kFlushDuringCutover);
   if (!home_->routing().ServesDatabase(call.caller.db) && CoversDatabase(*call.spec))
     return call.reply->Error(ClosedDatabaseError(home_->topology(), call.caller.db));
   std::vector<Buffer> partials(hosts.size());
@@ -449,6 +464,7 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   const Buffer& out = *call.reply->buffer();
   const size_t start = out.size();
   meter_->Show(spec, call.caller, call.argv);
+  unit_.written = unit_.written || (spec.flags & kFlagWrite) != 0;
   const uint64_t began = ReadCycles();
   if (spec.scope == Scope::kAllShards) {
     RunOnAllShards(call);

@@ -103,6 +103,9 @@ class Executor {
     std::vector<ShardHost*> hosts;
     int64_t now_ms = 0;
     bool may_write = false;
+    bool admits_writes = false;   // The unit has passed the checks for a write at its start.
+    bool written = false;         // One of its commands has been a write.
+    bool write_refused = false;   // One of its scripts has not been allowed to write.
     bool over_memory = false;     // as of the unit's start; keys cannot be evicted while a record is open
     bool beyond_slot = false;     // The unit has accessed a slot other than that of its keys.
     bool uses_libraries = false;  // The unit has looked up a function.
@@ -137,6 +140,11 @@ class Executor {
   // Whether the shard has yet to learn of a topology or role that this loop has already shown to clients.
   bool Lags(ShardHost& host) const {
     return host.shared_state().gate.changes < home_->gate().changes && !locks_->shards().any_held_long();
+  }
+  // Whether two shards have learned of the same topologies and roles.
+  static bool HaveSameView(const ShardHost& a, const ShardHost& b) {
+    const WriteGate &first = a.shared_state().gate, &second = b.shared_state().gate;
+    return first.changes == second.changes && first.topologies == second.topologies;
   }
   // Whether a write may start: OK, Unavailable (wait for room) or FailedPrecondition (the error for the client).
   absl::Status MayWrite(ShardHost& host) const;

@@ -133,16 +133,16 @@ bool ShardLocks::Spin(ShardLock& lock, absl::FunctionRef<bool()> attempt) {
   return false;
 }
 
-const ShardLock* ShardLocks::TryLockAll(std::span<ShardHost* const> hosts, bool cross_shard) {
-  UnlockAll(hosts.empty() || cross_shard ? nullptr : hosts.front());
-  const ShardLock* missing = cross_shard && !TryLockCrossShard() ? &shards_->cross_shard_lock() : nullptr;
+const ShardLock* ShardLocks::TryLockAll(std::span<ShardHost* const> hosts, bool lua_state) {
+  UnlockAll(hosts.empty() || lua_state ? nullptr : hosts.front());
+  const ShardLock* missing = lua_state && !TryLockLuaState() ? &shards_->lua_state_lock() : nullptr;
   for (size_t i = 0; i < hosts.size() && missing == nullptr; ++i) {
     if (!Acquire(*hosts[i])) missing = &hosts[i]->lock();
   }
   if (missing == nullptr) return nullptr;
   UnlockAll();
-  if (cross_shard) UnlockCrossShard();
-  NoteFailure(hosts, cross_shard);
+  if (lua_state) UnlockLuaState();
+  NoteFailure(hosts, lua_state);
   return missing;
 }
 
@@ -191,9 +191,9 @@ bool ShardLocks::Lock(ShardHost& host) {
 
 // ---- Waiting
 
-void ShardLocks::NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard, bool after_script, uint32_t goal) {
+void ShardLocks::NoteFailure(std::span<ShardHost* const> hosts, bool lua_state, bool after_script, uint32_t goal) {
   absl::InlinedVector<ShardLock*, 16> locks;
-  if (cross_shard) locks.push_back(&shards_->cross_shard_lock());
+  if (lua_state) locks.push_back(&shards_->lua_state_lock());
   for (ShardHost* host : hosts) locks.push_back(&host->lock());
   if (const LoopSet wake = waits_.OnFailure(locks, ReadClockNanos(CLOCK_MONOTONIC), after_script, goal))
     loop_->NotifyProgressLater(wake);
@@ -208,32 +208,15 @@ void ShardLocks::EndRound() {
 
 // ---- Scripts
 
-bool ShardLocks::TryLockCrossShard() {
-  ShardLock& lock = shards_->cross_shard_lock();
+bool ShardLocks::TryLockLuaState() {
+  ShardLock& lock = shards_->lua_state_lock();
   const auto attempt = [&] { return lock.TryLock(loop_->index()); };
-  cross_shard_ = cross_shard_ || attempt() || Spin(lock, attempt);
-  return cross_shard_;
+  lua_state_ = lua_state_ || attempt() || Spin(lock, attempt);
+  return lua_state_;
 }
 
-void ShardLocks::UnlockCrossShard() {
-  if (std::exchange(cross_shard_, false)) Release(shards_->cross_shard_lock());
-}
-
-bool ShardLocks::LockInPlace(ShardHost& host, absl::FunctionRef<bool()> meanwhile) {
-  if (Acquire(host)) return true;
-  const UrgentReservation of_shard(loop_, &host.lock()), of_cross_shard(loop_, &shards_->cross_shard_lock());
-  while (!Acquire(host)) {
-    if (TryLockCrossShard()) {
-      shards_->awaited().store(&host);
-    } else if (const ShardHost* const awaited = shards_->awaited().load(); awaited != nullptr && Holds(*awaited)) {
-      break;
-    }
-    MarkLong();
-    if (!meanwhile()) break;
-    std::this_thread::sleep_for(kLockSleep);
-  }
-  if (cross_shard_) shards_->awaited().store(nullptr);
-  return Holds(host);
+void ShardLocks::UnlockLuaState() {
+  if (std::exchange(lua_state_, false)) Release(shards_->lua_state_lock());
 }
 
 void ShardLocks::MarkLong(const char* busy) {
@@ -257,7 +240,7 @@ void ShardLocks::MarkLong(const char* busy) {
     mark(host->lock());
   }
   if (shared_.active()) shared_.MarkLong(busy);
-  if (cross_shard_) mark(shards_->cross_shard_lock());
+  if (lua_state_) mark(shards_->lua_state_lock());
   loop_->FlushWakes();
 }
 
@@ -266,14 +249,14 @@ void ShardLocks::ClearBusy() {
     if (lock.holder() == loop_->index()) lock.set_busy(nullptr);
   };
   for (ShardHost* host : shards_->hosts()) clear(host->lock());
-  clear(shards_->cross_shard_lock());
+  clear(shards_->lua_state_lock());
   shared_.ClearBusy();
 }
 
 ShardLocks::Suspension::Suspension(ShardLocks* locks)
     : locks_(locks),
       held_(std::exchange(locks->held_, {})),
-      cross_shard_(std::exchange(locks->cross_shard_, false)),
+      lua_state_(std::exchange(locks->lua_state_, false)),
       batch_size_(std::exchange(locks->batch_size_, 0)),
       outbox_(locks->loop_, &locks->outbox_->broker()),
       shared_(&locks->shared_) {
@@ -285,7 +268,7 @@ ShardLocks::Suspension::~Suspension() {
   DCHECK(!locks_->holds_any());
   for (const ShardHost* host : held_) locks_->marks_[host->index].held = true;
   locks_->held_ = std::move(held_);
-  locks_->cross_shard_ = cross_shard_;
+  locks_->lua_state_ = lua_state_;
   locks_->batch_size_ = batch_size_;
   locks_->outbox_->Swap(&outbox_);
 }

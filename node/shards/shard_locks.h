@@ -58,9 +58,9 @@ class ShardLocks {
     UnlockAll();
     return SpinFor(host);
   }
-  // Locks exactly `hosts`, which are in ascending order, and the cross-shard lock if requested. Returns null on
-  // success. Otherwise returns an unavailable lock, and holds none.
-  const ShardLock* TryLockAll(std::span<ShardHost* const> hosts, bool cross_shard = false);
+  // Locks exactly `hosts`, which are in ascending order, and ShardSet::lua_state_lock if requested. Returns null
+  // on success. Otherwise returns an unavailable lock, and holds none.
+  const ShardLock* TryLockAll(std::span<ShardHost* const> hosts, bool lua_state = false);
   // Locks the longest possible prefix of `hosts`, which are in ascending order. Other locks may be released.
   void TryLockSome(std::span<ShardHost* const> hosts);
   // Locks any one shard. Returns null if none is available.
@@ -76,19 +76,14 @@ class ShardLocks {
     if (waiting()) EndRound();
   }
   // Waits for these locks like a failed TryLockAll, for a command that cannot start until the loop's script has ended.
-  void KeepPlace(std::span<ShardHost* const> hosts, bool cross_shard) {
-    NoteFailure(hosts, cross_shard, /*after_script=*/true);
-  }
+  void KeepPlace(std::span<ShardHost* const> hosts) { NoteFailure(hosts, /*lua_state=*/false, /*after_script=*/true); }
   // Cancels the loop's reservations before it is paused.
   void StopWaiting() { loop_->NotifyProgressLater(waits_.Clear()); }
 
-  // ---- Scripts, which discover the locks that they need while they run
-  // After a failure, the script starts again with TryLockAll.
-  bool TryLockCrossShard();
-  // Waits for a lock while holding others, calling `meanwhile` until that returns false. Only the holder of the
-  // cross-shard lock may do that, so there is no deadlock. A script that did not take that lock before its first write
-  // fails here if the holder is waiting for it.
-  bool LockInPlace(ShardHost& host, absl::FunctionRef<bool()> meanwhile);
+  // ---- Scripts
+  // See ShardSet::lua_state_lock. UnlockAll does not release it.
+  bool TryLockLuaState();
+  bool holds_lua_state() const { return lua_state_; }
   // Marks the locks that the loop holds as held_long. `busy`: see ShardLock::busy.
   void MarkLong(const char* busy = nullptr);
   // The script that holds them is about to end.
@@ -105,7 +100,7 @@ class ShardLocks {
    private:
     ShardLocks* const locks_;
     std::vector<ShardHost*> held_;
-    const bool cross_shard_;
+    const bool lua_state_;
     const uint32_t batch_size_;
     MessageOutbox outbox_;
     const SharedLocks::Suspension shared_;
@@ -117,7 +112,7 @@ class ShardLocks {
   void UnlockAll(const ShardHost* kept = nullptr) {
     if (holds_any()) ReleaseAll(kept);
   }
-  void UnlockCrossShard();
+  void UnlockLuaState();
 
   // Runs `task` with the shard's lock: now if that is possible and no lock is held, or else in a later RunTasks. Tasks
   // are dropped when the node takes other shards.
@@ -153,7 +148,7 @@ class ShardLocks {
   // These two do not record a failure in waits_.
   bool Acquire(ShardHost& host);
   bool Spin(ShardLock& lock, absl::FunctionRef<bool()> attempt);
-  void NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard = false, bool after_script = false,
+  void NoteFailure(std::span<ShardHost* const> hosts, bool lua_state = false, bool after_script = false,
                    uint32_t goal = LockWaits::kExclusive);
   void NoteFailure(const ShardHost& host, uint32_t goal) {
     NoteFailure(shards_->hosts().subspan(host.index, 1), false, false, goal);
@@ -176,7 +171,7 @@ class ShardLocks {
   std::vector<Marks> marks_;  // by shard
   std::vector<ShardHost*> held_;
   std::vector<uint32_t> unwritten_;
-  bool cross_shard_ = false;  // that lock is held
+  bool lua_state_ = false;  // that lock is held
   uint32_t batch_size_ = 0;
   SharedLocks shared_;
   LockWaits waits_;

@@ -54,10 +54,8 @@ class ShardSet {
   storage::SlotLocks& slot_locks() { return slot_locks_; }
   // A thread that uses the shards without locks, while all loops are paused or have ended, calls this first.
   void MergeLanes() const;
-  // Only the holder of this lock may wait for a shard while it holds another one. See ShardLocks::LockInPlace.
-  ShardLock& cross_shard_lock() { return cross_shard_lock_; }
-  // The shard that the holder of the cross-shard lock waits for, or null.
-  std::atomic<ShardHost*>& awaited() { return awaited_; }
+  // Guards the function libraries that keep state between calls. It is taken before the locks of storage shards.
+  ShardLock& lua_state_lock() { return lua_state_lock_; }
   // Set while another loop wants a lock that this loop holds.
   std::atomic<bool>& wanted_from(uint32_t loop) { return wanted_[loop].flag; }
   // The number of locks that are held_long.
@@ -102,10 +100,9 @@ class ShardSet {
   std::vector<Wanted> wanted_;  // by loop
   std::atomic<uint32_t> long_holds_{0};
   const std::shared_ptr<const void> gate_changes_ = std::make_shared<char>();
-  std::atomic<ShardHost*> awaited_{nullptr};
   std::atomic<bool> short_of_memory_{false}, dividing_excess_{false};
   std::atomic<uint64_t> eviction_floor_{0};
-  ShardLock cross_shard_lock_;
+  ShardLock lua_state_lock_;
   MemoryMonitor memory_monitor_;
   storage::SlotLocks slot_locks_;
 };

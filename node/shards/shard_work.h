@@ -42,6 +42,9 @@ struct ShardWork {
   std::span<const QueuedCall> queued = {};          // of a transaction
   std::span<const storage::Key> further_keys = {};  // see Call
   bool disposable_argv = false;                     // see EffectLog::AddDisposable
+  // It runs a script that may write, and may use keys that it has not declared. Those of a slot that is being migrated
+  // can be on either node, which the script would find out halfway.
+  bool writes_undeclared = false;
 
   bool may_write() const { return (judged_as->flags & (kFlagWrite | kFlagMayReplicate)) != 0; }
   // Includes the flags that `judged_as` omits, such as kFlagReadonly.

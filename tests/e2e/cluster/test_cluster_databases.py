@@ -188,7 +188,8 @@ def test_a_transaction_is_routed_before_its_first_command_runs(make_cluster) -> 
             reply = run(node, 0, ["ASKING"], ["MULTI"], ["INCR", key], command, ["EXEC"])[-1]
             assert str(reply).startswith("TRYAGAIN")
             assert run(node, 0, ["ASKING"], ["GET", key])[1] == b"0"
-        assert "non local key" in run(node, 0, ["ASKING"], ["EVAL", "redis.call('MOVE', KEYS[1], 1)", 1, key])[1]
+        reply = run(node, 0, ["ASKING"], ["EVAL", "redis.call('MOVE', KEYS[1], 1)", 1, key])[1]
+        assert reply.startswith("TRYAGAIN")
         source.call("MIGRATE", "127.0.0.1", target.port, key, 0, 5000)
     with source.client() as client:
         client.pipeline([["MULTI"], ["CLIENT", "SETNAME", "ran"], ["SPUBLISH", key, "x"]])
@@ -218,7 +219,8 @@ def test_a_moving_key_is_looked_for_in_the_database_that_select_has_chosen(make_
     assert transaction(target, 2, ["SELECT", 0], ["MGET", key, other]).startswith("TRYAGAIN")
     assert transaction(target, 2, ["GET", key], ["SELECT", 0], ["SET", key, 1]).startswith("TRYAGAIN")
     script = "redis.call('SELECT', 2) return redis.call('INCR', KEYS[1])"
-    assert "non local key" in run(source, 0, ["EVAL", script, 1, key])[0]
+    assert run(source, 0, ["EVAL", script, 1, key])[0].startswith("TRYAGAIN")
+    assert "non local key" in run(source, 0, ["EVAL_RO", script.replace("INCR", "GET"), 1, key])[0]
     assert (sizes(source), sizes(target)) == ({0: 2}, {2: 2})
 
 

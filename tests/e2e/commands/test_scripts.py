@@ -86,7 +86,7 @@ def test_a_script_does_not_write_to_a_key_that_moves_or_has_moved(make_cluster):
         assert source.call("GET", "{t}moves") == b"1"
         target.process.send_signal(signal.SIGCONT)
         assert mover.reply() == b"OK"
-        with pytest.raises(resp.Error, match="non local key"):
+        with pytest.raises(resp.Error, match="^TRYAGAIN"):
             client.reply()
     assert refusal(source, "EVAL", "return 1", 1, "{t}moves").startswith("ASK")
 

@@ -66,4 +66,5 @@ def test_both_commands_need_their_permission_at_exec(nodes: list[harness.Node]) 
         client.pipeline([("AUTH", "operator", "any"), ("MULTI",), ("CLUSTER", "DELSLOTS", 5),
                          ("CLUSTER", "ADDSLOTS", 5)])
         owner.call("ACL", "SETUSER", "operator", "-cluster|delslots", "-cluster|addslots")
-        assert [reply.code for reply in client.pipeline([("EXEC",)])[0]] == ["NOPERM", "NOPERM"]
+        with pytest.raises(resp.Error, match="^EXECABORT .* NOPERM"):
+            client.call("EXEC")

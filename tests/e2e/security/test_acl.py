@@ -76,10 +76,11 @@ def test_one_check_covers_commands_transactions_and_scripts(node: harness.Node) 
             app.call("EVAL", "return redis.call('GET', 'secret')", 0)
         assert app.call("EVAL", "return {redis.acl_check_cmd('GET', 'ro:1'), redis.acl_check_cmd('DEL', 'ro:1')}",
                         0) == [1, None]
-        app.pipeline([["MULTI"], ["DEL", "app:1"], ["GET", "app:1"]])
+        app.pipeline([["MULTI"], ["SET", "app:1", "half"], ["DEL", "app:1"]])
         node.call("ACL", "SETUSER", "app", "-del")
-        denied, value = app.call("EXEC")
-        assert "ACLs rules changed" in str(denied) and value == b"v"
+        with pytest.raises(resp.Error, match="^EXECABORT .* NOPERM ACLs rules changed"):
+            app.call("EXEC")
+        assert app.call("GET", "app:1") == b"v"
         assert run(app, "AUTH app wrong").startswith("WRONGPASS")
     assert acl_log(node) == [
         ("auth", "toplevel", "AUTH", "app", 1), ("command", "multi", "del", "app", 1),

@@ -1,0 +1,126 @@
+"""What a script or function leaves behind in Lua is the same on every loop."""
+
+import concurrent.futures
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+import resp
+from conftest import skein_only
+from support import placement
+from support.cross_shard_writes import Make, make_primary
+from support.waits import await_that
+
+pytestmark = skein_only
+LOOPS = 3
+TAGS = [placement.tag(shard, LOOPS) for shard in range(LOOPS)]
+COUNTERS = {
+    "variable": "local n = 0 local function count() n = n + 1 return n end",
+    "table": "local seen = {} local function count() table.insert(seen, true) return #seen end",
+}
+
+
+def library(name: str, code: str, **functions: str) -> str:
+    return "#!lua name=%s\n%s\n" % (name, code) + "\n".join(
+        "redis.register_function('%s', function(keys, args) %s end)" % item for item in functions.items())
+
+
+@pytest.fixture
+def clients(make_node: Make) -> Iterator[list[resp.Client]]:
+    """One on each loop."""
+    node = make_primary(make_node, client_loops=LOOPS, storage_shards=LOOPS)
+    with placement.spread_clients(node, LOOPS) as spread:
+        yield spread
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("counter", COUNTERS)
+def test_a_library_counts_each_call_once(clients: list[resp.Client], counter: str) -> None:
+    """The calls that reach other storage shards would be restarted if they kept no state."""
+    clients[0].call("FUNCTION", "LOAD", library(
+        "ids", COUNTERS[counter], plain="return count()",
+        reads="local n = count() for _, key in ipairs(args) do redis.call('EXISTS', key) end "
+              "redis.call('DBSIZE') return n",
+        writes="local n = count() redis.call('INCR', keys[1]) redis.call('DBSIZE') return n"))
+
+    def work(client: resp.Client, tag: str) -> list[Any]:
+        numbers = []
+        for _ in range(40):
+            *alone, _, _, queued = client.pipeline([
+                ["FCALL", "plain", 0], ["FCALL", "plain", 1, tag], ["FCALL", "reads", 1, tag, tag],
+                ["FCALL", "writes", 1, tag], ["MULTI"], ["FCALL", "plain", 1, tag], ["EXEC"]])
+            numbers += alone + queued
+        assert numbers == sorted(numbers)
+        return numbers
+
+    with concurrent.futures.ThreadPoolExecutor(LOOPS) as pool:
+        assert sorted(sum(pool.map(work, clients, TAGS), [])) == list(range(1, LOOPS * 200 + 1))
+
+
+def test_the_state_lasts_until_its_library_is_replaced(clients: list[resp.Client]) -> None:
+    def count() -> list[int]:
+        return [client.call("FCALL", "next", 1, tag) for client, tag in zip(clients, TAGS)]
+
+    def memory() -> int:
+        return int(resp.fields(clients[0].call("INFO", "memory"))["used_memory_vm_functions"])
+
+    ids = library("ids", COUNTERS["variable"], next="return count()")
+    load = ["FUNCTION", "LOAD", "REPLACE", ids]
+    clients[0].call(*load)
+    assert count() == [1, 2, 3]
+    clients[1].call("FUNCTION", "LOAD", library("other", "local kept", keep="kept = string.rep('x', 2e7)"))
+    clients[1].call("FCALL", "keep", 0)
+    assert memory() > 2e7
+    clients[2].call("FUNCTION", "DELETE", "other")
+    await_that(lambda: memory() < 1e7)
+    assert count() == [4, 5, 6]
+    clients[1].call(*load)
+    assert count() == [1, 2, 3]
+    clients[1].call("FUNCTION", "FLUSH")
+    call = ["FCALL", "next", 1, TAGS[1]]
+    assert clients[2].pipeline([["MULTI"], load, call, call, load, call, ["EXEC"]])[-1] == [b"ids", 1, 2, b"ids", 1]
+    assert count() == [2, 3, 4]
+
+
+def test_only_libraries_with_state_wait_for_each_other(clients: list[resp.Client]) -> None:
+    spinner, other, killer = clients
+    other.call("CONFIG", "SET", "busy-reply-threshold", 20)
+    other.call("FUNCTION", "LOAD", library("ids", COUNTERS["variable"], next="return count()",
+                                           spin="count() while true do end"))
+    other.call("FUNCTION", "LOAD", library("constant", "local limits = {free = 10} local function of(plan) "
+                                           "return limits[plan] end", limit="return of(args[1])"))
+    spinner.send("FCALL", "spin", 1, TAGS[0])
+    await_that(lambda: "BUSY" in str(other.pipeline([["GET", TAGS[0]]])[0]))
+    assert other.call("FCALL", "limit", 1, TAGS[1], "free") == 10
+    with pytest.raises(resp.Error, match="^BUSY"):
+        other.call("FCALL", "next", 1, TAGS[1])
+    killer.call("FUNCTION", "KILL")
+    with pytest.raises(resp.Error, match="killed"):
+        spinner.reply()
+    assert other.call("FCALL", "next", 1, TAGS[1]) == 2
+
+
+def test_math_random_is_one_sequence(clients: list[resp.Client]) -> None:
+    draw = "math.random(1e9)"
+    expected = clients[0].call("EVAL", "math.randomseed(7) return {%s}" % ", ".join(6 * [draw]), 0)
+    clients[0].call("FUNCTION", "LOAD", library("dice", "", roll="return " + draw))
+    clients[1].call("EVAL", "math.randomseed(7)", 0)
+    assert [client.call(*call) for client in clients
+            for call in (["EVAL", "return " + draw, 0], ["FCALL", "roll", 0])] == expected
+
+
+def test_the_settings_of_cjson_apply_on_all_loops(clients: list[resp.Client]) -> None:
+    def on_all(*call: object) -> set[bytes]:
+        return {client.call(*call) for client in clients}
+
+    encode = "return cjson.encode({1 / 3, cjson.decode('[]')})"
+    clients[0].call("FUNCTION", "LOAD", library("json", "", encode=encode, round="cjson.encode_number_precision(2)"))
+    default = on_all("EVAL", encode, 0)
+    clients[0].call("EVAL", "cjson.encode_number_precision(3)", 0)
+    clients[1].call("EVAL", "cjson.decode_array_with_array_mt(true) cjson.new().encode_number_precision(5)", 0)
+    assert on_all("EVAL", encode, 0) == {b"[0.333,[]]"}
+    assert on_all("FCALL", "encode", 0) == default == {b"[0.33333333333333,{}]"}
+    clients[2].call("FCALL", "round", 0)
+    clients[2].call("SCRIPT", "FLUSH")
+    assert (on_all("EVAL", encode, 0), on_all("FCALL", "encode", 0)) == (default, {b"[0.33,{}]"})
