@@ -3,10 +3,12 @@
 #define SKEIN_NODE_COMMANDS_ELEMENT_SCAN_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "node/api/call.h"
+#include "node/commands/generic/scan_cursor.h"
 #include "node/commands/parse.h"
 #include "node/util/buffer.h"
 #include "node/util/glob.h"
@@ -18,9 +20,13 @@ class ElementScan {
   // Reads the cursor. False: the error has been written.
   bool ReadCursor(Call& call) {
     // Redis treats an empty cursor as 0.
-    if (call.argv[2].empty() || ParseUint64(call.argv[2], &cursor_)) return true;
-    call.reply->Error("ERR invalid cursor");
-    return false;
+    uint64_t number = 0;
+    if (!call.argv[2].empty() && !ParseUint64(call.argv[2], &number)) {
+      call.reply->Error("ERR invalid cursor");
+      return false;
+    }
+    cursor_ = ScanCursor(*call.node, number);
+    return true;
   }
   // Reads what follows it. `omit`: the option that leaves out values or scores, if the command has one. False: the
   // error has been written.
@@ -50,21 +56,23 @@ class ElementScan {
     return true;
   }
 
-  uint64_t cursor() const { return cursor_; }
-  size_t count() const { return static_cast<size_t>(count_); }
+  uint64_t position() const { return cursor_.position(); }
+  size_t count() const { return static_cast<size_t>(cursor_.Count(count_)); }
   bool values() const { return values_; }
   bool Wants(std::string_view element) const { return pattern_ == "*" || GlobMatch(pattern_, element); }
 
-  // Writes the next cursor, and then the `total` elements that were buffered in `found`.
-  static void Reply(Call& call, uint64_t next, size_t total, const Buffer& found) {
+  // Writes the cursor for this position, and then the `total` elements that were buffered in `found`.
+  void Reply(Call& call, uint64_t position, size_t total, const Buffer& found) const {
+    const std::optional<uint64_t> next = cursor_.Next(position);
+    if (!next) return call.reply->Error(ScanCursor::kTooManyRestarts);
     call.reply->Array(2);
-    call.reply->Bulk(std::to_string(next));
+    call.reply->Bulk(std::to_string(*next));
     call.reply->Array(total);
     call.reply->Raw(found.view());
   }
 
  private:
-  uint64_t cursor_ = 0;
+  ScanCursor cursor_;
   int64_t count_ = 10;
   std::string_view pattern_ = "*";
   bool values_ = true;

@@ -96,7 +96,7 @@ struct Config {
   std::string dbfilename = "dump.rdb";
   bool rdbcompression = true, rdbchecksum = true;
   std::string rdb_dialect = "redis";
-  std::string rdb_listpack_backlen = "long";
+  std::string rdb_listpack_backlen = "auto";
   bool rdb_save_incremental_fsync = true, aof_rewrite_incremental_fsync = true;
   bool stop_writes_on_bgsave_error = true;
   uint32_t auto_aof_rewrite_percentage = 100;

@@ -158,9 +158,10 @@ void AddData(std::vector<Directive>* rows) {
           Enum("rdb-dialect", &Config::rdb_dialect, {"redis", "valkey"}, 0,
                "Format of RDB files and DUMP payloads where Redis and Valkey differ. Hash field TTLs need Redis 7.4 or "
                "Valkey 9 to load."),
-          Enum("rdb-listpack-backlen", &Config::rdb_listpack_backlen, {"long", "short"}, 0,
+          Enum("rdb-listpack-backlen", &Config::rdb_listpack_backlen, {"auto", "long", "short"}, 0,
                "How RDB files, backups, DUMP and MIGRATE encode stream fields and values of 16378, 2097146 or "
-               "268435450 bytes. Redis 8.8 and Valkey 9.1 need short; older servers need long."),
+               "268435450 bytes. With auto, Redis 8.8 reads such a stream and other servers refuse it. Valkey 9.1 "
+               "needs short, and older servers need long; the wrong one of these can crash a server."),
           Bool("rdb-save-incremental-fsync", &Config::rdb_save_incremental_fsync, 0,
                "Sync an RDB file every 4 MB while it is written."),
           Bool("aof-rewrite-incremental-fsync", &Config::aof_rewrite_incremental_fsync, 0,

@@ -85,7 +85,7 @@ storage::SaveOptions SaveOptionsOf(const Config& config) {
   options.compress = config.rdbcompression;
   options.checksum = config.rdbchecksum;
   options.valkey = config.rdb_dialect == "valkey";
-  options.short_backlen = config.rdb_listpack_backlen == "short";
+  options.backlen = storage::BacklenNamed(config.rdb_listpack_backlen);
   const std::vector<std::string> words = SplitBlanks(EffectiveSave(config));
   for (size_t i = 0; i + 1 < words.size(); i += 2) {
     options.save_points.push_back({*ParseInteger(words[i]), static_cast<uint64_t>(*ParseInteger(words[i + 1]))});

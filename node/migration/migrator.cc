@@ -84,7 +84,7 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
   parcel->asking = Sharded(loop.config());
   parcel->encoding = {.valkey = loop.config().rdb_dialect == "valkey",
                       .compress = loop.config().rdbcompression,
-                      .short_backlen = loop.config().rdb_listpack_backlen == "short"};
+                      .backlen = storage::BacklenNamed(loop.config().rdb_listpack_backlen)};
   return nullptr;
 }
 

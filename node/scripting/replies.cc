@@ -194,6 +194,9 @@ void PushReply(lua_State* lua, std::string_view* resp) {
     case ',':
       lua_pushnumber(lua, std::strtod(line.data(), nullptr));
       return Wrap(lua, "double");
+    case '(':
+      Push(lua, line);
+      return Wrap(lua, "big_number");
     default:
       return lua_pushnil(lua);
   }

@@ -92,7 +92,7 @@ absl::Status ChangeTap::AddOutdatedKey() {
       storage::EncodeDumpPayload(item, {.valkey = dialect_.valkey,
                                         .effort = effort,
                                         .active_times = dialect_.version >= storage::kRdbVersionOfActiveTimes,
-                                        .short_backlen = dialect_.replica && dialect_.short_backlen()});
+                                        .backlen = dialect_.backlen()});
   const std::string expiry = std::to_string(entry->has_expiry() ? entry->expire_at() : 0);
   record_.Add(db, {"RESTORE", key, expiry, payload, "REPLACE", "ABSTTL"});
   return absl::OkStatus();

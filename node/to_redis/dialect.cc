@@ -53,7 +53,21 @@ absl::Status Dialect::Require(const storage::RdbItem& item) const {
     const auto why = storage::ModuleEntry::TypeOf(*item.entry).Incompatibility(format, valkey);
     if (why) return ReplicaCannotHold(item.key, *why);
   }
+  // A Redis 8 gets an older version after any failed load, so it may be 8.8 after all, which the long form crashes.
+  const bool guessed = !valkey && version > storage::kRdbVersion && version < storage::kRdbVersionOfReleasedEntries;
+  if (guessed && configured_backlen != storage::Backlen::kLong && storage::DependsOnBacklen(item)) {
+    return ReplicaCannotHold(item.key,
+                             "a stream field or value of 16378, 2097146 or 268435450 bytes needs Redis 8.8, unless "
+                             "this node has rdb-listpack-backlen long");
+  }
   return Require(storage::RequiredRdbVersion(item), item.key);
+}
+
+storage::Backlen Dialect::backlen() const {
+  if (!replica) return configured_backlen;
+  // A Redis before 8.8 rejects the RDB's version before it reads a listpack.
+  const bool is_short = valkey ? valkey_9_1 : version >= storage::kRdbVersionOfReleasedEntries;
+  return is_short ? storage::Backlen::kShort : storage::Backlen::kLong;
 }
 
 std::string Dialect::RdbHead() const {

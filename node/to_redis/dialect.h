@@ -28,8 +28,7 @@ struct Dialect {
   std::string RetryCode() const { return replica ? "NOMASTERLINK " : "ERR "; }
   // The first bytes of the RDB. A server that loads a file with them knows every feature up to `version`.
   std::string RdbHead() const;
-  // See RdbEncoderOptions. A Redis before 8.8 rejects the RDB's version before it reads a listpack.
-  bool short_backlen() const { return valkey ? valkey_9_1 : version >= storage::kRdbVersionOfReleasedEntries; }
+  storage::Backlen backlen() const;
 
   bool replica = false;  // false for a tool such as redis-cli, which gets the node's usual RDB
   bool valkey = false;
@@ -38,6 +37,7 @@ struct Dialect {
   // (storage/rdb/encoder.h).
   int version = storage::kRdbVersionOfReleasedEntries;
   WholeDatabases whole_databases = WholeDatabases::kByNumber;
+  storage::Backlen configured_backlen = storage::Backlen::kAuto;  // rdb-listpack-backlen
 };
 
 }  // namespace skein::node

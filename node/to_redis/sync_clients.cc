@@ -56,6 +56,7 @@ bool SyncClients::Begin(Call& call) {
                       .dialect = Dialect::Of(session.replconf),
                       .psync = call.argv.size() > 1,
                       .ip = address.substr(0, address.rfind(':'))};
+  request.dialect.configured_backlen = storage::BacklenNamed(call.config->rdb_listpack_backlen);
   const auto make = [&] { return std::make_unique<SyncClient>(node_, DetachFlow(call), request, &saving_, &notes_); };
   absl::Status status;
   if (request.dialect.replica) status = notes_.Admit(request.name(), ReadMonoMs(), &request.dialect);

@@ -61,7 +61,7 @@ absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::Sav
   storage::SaveRun::Plan plan;
   if (dialect_.replica) {
     options.valkey = dialect_.valkey;
-    options.short_backlen = dialect_.short_backlen();
+    options.backlen = dialect_.backlen();
     plan.head = dialect_.RdbHead();
     plan.check = [this](const storage::RdbItem& item) {
       highest_db_ = std::max(highest_db_, storage::DatabaseNumber(item.db));

@@ -88,6 +88,7 @@ std::span<const Command> Commands() {
         {"--no-compression", "", "do not compress strings"},
         {"--valkey", "", "write hash field TTLs in the format of Valkey 9 instead of Redis 7.4"},
         {"--short-backlen", "", "write streams for Redis 8.8, Valkey 9.1 and later"},
+        {"--long-backlen", "", "write streams for servers before Redis 8.8 and Valkey 9.1"},
         {"--salvage", "", "export the data that precedes any corruption"}},
        {"skein-aof export /var/lib/skein --rdb /var/lib/dump.rdb",
         "skein-aof export /var/lib/skein --rdb /var/lib/salvaged.rdb --salvage"},

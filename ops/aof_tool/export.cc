@@ -12,6 +12,11 @@ namespace skein::ops {
 
 namespace {
 
+storage::Backlen ExportBacklen(const Arguments& arguments) {
+  if (arguments.Has("--short-backlen")) return storage::Backlen::kShort;
+  return arguments.Has("--long-backlen") ? storage::Backlen::kLong : storage::Backlen::kAuto;
+}
+
 // Writes what stands before the damage, and says what does not.
 int ExportSalvaged(const Tool& tool, const Arguments& arguments, Folder folder, const std::string& path) {
   const absl::StatusOr<std::unique_ptr<storage::FileLock>> lock = TakeFolder(tool, &folder);
@@ -28,7 +33,7 @@ int ExportSalvaged(const Tool& tool, const Arguments& arguments, Folder folder, 
   options.databases = folder.manifest->databases;
   options.compress = !arguments.Has("--no-compression");
   options.valkey = arguments.Has("--valkey");
-  options.short_backlen = arguments.Has("--short-backlen");
+  options.backlen = ExportBacklen(arguments);
   const absl::StatusOr<uint64_t> bytes = storage::WritePlainRdb(tool.fs, path, salvaged->shards, options);
   if (!bytes.ok()) return Fail(tool, bytes.status());
   if (arguments.json()) {
@@ -62,6 +67,8 @@ int Export(const Tool& tool, const Arguments& arguments) {
   storage::ExportOptions options;
   options.path = arguments.Value("--rdb");
   if (options.path.empty()) return Fail(tool, absl::InvalidArgumentError("--rdb is missing: the file to write"));
+  if (arguments.Has("--short-backlen") && arguments.Has("--long-backlen"))
+    return Fail(tool, absl::InvalidArgumentError("--short-backlen and --long-backlen exclude each other"));
   const absl::StatusOr<Folder> folder = FindFolder(tool, arguments);
   if (!folder.ok()) return Fail(tool, folder.status());
   SayIfOff(tool, *folder);
@@ -69,7 +76,7 @@ int Export(const Tool& tool, const Arguments& arguments) {
   options.place = PlaceOf(tool, *folder);
   options.compress = !arguments.Has("--no-compression");
   options.valkey = arguments.Has("--valkey");
-  options.short_backlen = arguments.Has("--short-backlen");
+  options.backlen = ExportBacklen(arguments);
   options.progress = DrawPhases(tool.console);
   const absl::StatusOr<storage::ExportReport> report = storage::Export(options);
   options.progress = nullptr;

@@ -172,7 +172,7 @@ absl::StatusOr<uint64_t> WritePlainRdb(FileSystem* fs, const std::string& path,
   RdbEncoder encoder({.valkey = options.valkey,
                       .compress = options.compress,
                       .active_times = options.valkey,
-                      .short_backlen = options.short_backlen},
+                      .backlen = options.backlen},
                      out.buffer());
   encoder.Begin(std::ranges::any_of(shards, [](const auto& shard) { return HasTimedFields(*shard); }));
   encoder.Aux("ctime", std::to_string(WallClock() / 1000));

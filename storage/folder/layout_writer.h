@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "storage/base/file.h"
 #include "storage/folder/manifest.h"
+#include "storage/rdb/backlen.h"
 #include "storage/rdb/item.h"
 #include "storage/shard/shard.h"
 
@@ -31,10 +32,10 @@ struct LayoutWriterOptions {
   uint32_t databases = 16;
   Manifest::Chosen chosen = Manifest::Chosen::kConfigured;
   bool compress = true;
-  bool valkey = false;         // of a plain RDB file: see RdbEncoderOptions
-  bool short_backlen = false;  // likewise
-  uint64_t off = 0;            // Manifest::off
-  OfflineProgress progress;    // in keys
+  bool valkey = false;               // of a plain RDB file: see RdbEncoderOptions
+  Backlen backlen = Backlen::kAuto;  // likewise
+  uint64_t off = 0;                  // Manifest::off
+  OfflineProgress progress;          // in keys
 };
 
 // Makes `dir` (whose parent exists), which must not exist or be empty, a data set of these shards, whose logs start at

@@ -13,6 +13,7 @@
 #include "storage/keyspace/access.h"
 #include "storage/keyspace/limits.h"
 #include "storage/log/log.h"
+#include "storage/rdb/backlen.h"
 
 namespace skein::storage {
 
@@ -43,7 +44,7 @@ struct SaveOptions {
   bool compress = true;                   // rdbcompression
   bool checksum = true;                   // rdbchecksum: of the RDB file; bases always have one
   bool valkey = false;                    // rdb-dialect: of the RDB file; bases use the Redis dialect
-  bool short_backlen = false;             // rdb-listpack-backlen: of the RDB file only
+  Backlen backlen = Backlen::kAuto;       // rdb-listpack-backlen: of the RDB file only
   std::vector<SavePoint> save_points;     // save
   bool stop_writes_on_error = true;       // stop-writes-on-bgsave-error
   bool incremental_sync = true;           // rdb-save-incremental-fsync

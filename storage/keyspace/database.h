@@ -123,9 +123,9 @@ class Database {
   // The mean of the expiry times; 0 if there are none.
   UnixMillis mean_expiry() const;
   // A cursor has the slot in its low 14 bits, and a position in the slot's table above.
-  static constexpr int kScanPositionBits = 20, kScanCursorBits = 14 + kScanPositionBits;
+  static constexpr int kScanPositionBits = 18, kScanCursorBits = 14 + kScanPositionBits;
   // See Shard::Scan. `only_slot` belongs to this shard, or is kNoSlot. In a table with more buckets than positions, a
-  // call continues past `count` to the next position, which by default adds at most a millionth of the table.
+  // call continues past `count` to the next position, which by default adds at most 1/2^18 of the table.
   uint64_t Scan(uint64_t cursor, size_t count, uint16_t only_slot, const std::function<void(const Entry&)>& fn,
                 int position_bits = kScanPositionBits) const;
   // Whether a scan of one slot that has come to `cursor` is past the place of a key with this hash.

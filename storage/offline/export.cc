@@ -24,7 +24,7 @@ absl::StatusOr<ExportReport> Export(const ExportOptions& options) {
   writer.databases = data->manifest.databases;
   writer.compress = options.compress;
   writer.valkey = options.valkey;
-  writer.short_backlen = options.short_backlen;
+  writer.backlen = options.backlen;
   writer.progress = options.progress;
   const absl::StatusOr<uint64_t> bytes = WritePlainRdb(fs, options.path, data->shards, writer);
   if (!bytes.ok()) return bytes.status();

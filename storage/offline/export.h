@@ -7,6 +7,7 @@
 
 #include "absl/status/statusor.h"
 #include "storage/offline/offline.h"
+#include "storage/rdb/backlen.h"
 
 namespace skein::storage {
 
@@ -14,8 +15,8 @@ struct ExportOptions {
   OfflinePlace place;
   std::string path;  // of the RDB file; must not exist
   bool compress = true;
-  bool valkey = false;         // see RdbEncoderOptions
-  bool short_backlen = false;  // likewise
+  bool valkey = false;               // see RdbEncoderOptions
+  Backlen backlen = Backlen::kAuto;  // likewise
   OfflineProgress progress = nullptr;
 };
 

@@ -97,9 +97,11 @@ TEST(RdbBoundaries, StreamsAreWrittenWithTheChosenBackLength) {
     PayloadStorage storage;
     const auto item = DecodeDumpPayload(Payload(value, kRdbVersion), &storage);
     ASSERT_TRUE(item.ok()) << item.status();
-    for (const bool short_form : {false, true}) {
-      const std::string payload = EncodeDumpPayload(*item, {.compress = false, .short_backlen = short_form});
-      EXPECT_NE(payload.find(boundary.Element(short_form) + "\x04\x01\xff"), std::string::npos) << boundary.size;
+    for (const Backlen backlen : {Backlen::kAuto, Backlen::kLong, Backlen::kShort}) {
+      const std::string payload = EncodeDumpPayload(*item, {.compress = false, .backlen = backlen});
+      EXPECT_NE(payload.find(boundary.Element(backlen != Backlen::kLong) + "\x04\x01\xff"), std::string::npos)
+          << boundary.size;
+      EXPECT_EQ(payload[0], backlen == Backlen::kAuto && boundary.ambiguous ? rdb::kTypeStream5 : rdb::kTypeStream2);
     }
   }
 }

@@ -7,6 +7,7 @@
 #include "storage/base/database_id.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
+#include "storage/rdb/stream_writer.h"
 #include "storage/rdb/value_writer.h"
 
 namespace skein::storage {
@@ -33,6 +34,7 @@ uint16_t VersionOf(uint8_t type) {
 }
 
 uint8_t TypeToWrite(const RdbItem& item, const RdbEncoderOptions& options) {
+  if (options.backlen == Backlen::kAuto && DependsOnBacklen(item)) return rdb::kTypeStream5;
   // Blocks only serve compression, which takes longer with them.
   const bool blocks = item.entry != nullptr && options.compress && options.effort.quick_above != 0 &&
                       item.type != ValueType::kString && item.entry->memory_usage() >= options.effort.min_size;
@@ -144,7 +146,7 @@ void RdbEncoder::Add(const RdbItem& item) {
   if (item.entry == nullptr) {
     writer_.String(item.string, &values_);
   } else {
-    WriteValue(item, type, options_.short_backlen, &values_, &writer_, [this] { Drain(); });
+    WriteValue(item, type, options_.backlen != Backlen::kLong, &values_, &writer_, [this] { Drain(); });
   }
   EndCall();
 }
@@ -162,6 +164,11 @@ int RequiredRdbVersion(const RdbItem& item) {
   return VersionOf(ValueTypeOf(item, /*valkey=*/false, /*active_times=*/false, /*blocks=*/false));
 }
 
+// Other types never have such long elements in a listpack.
+bool DependsOnBacklen(const RdbItem& item) {
+  return item.type == ValueType::kStream && HasAmbiguousBacklen(Stream(*item.entry));
+}
+
 std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& options) {
   std::string payload;
   RdbWriter writer(options.compress, &payload, options.effort);
@@ -175,7 +182,7 @@ std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& opti
     // Growing would leave copies behind, and reserved pages are not resident until they are written.
     constexpr size_t kLargeValue = size_t{1} << 20;
     if (const size_t bytes = item.entry->memory_usage(); bytes > kLargeValue) payload.reserve(bytes + bytes / 8);
-    WriteValue(item, type, options.short_backlen, &luck, &writer, [] {});
+    WriteValue(item, type, options.backlen != Backlen::kLong, &luck, &writer, [] {});
   }
   WriteFooter(VersionOf(type), &payload);
   return payload;

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "storage/rdb/backlen.h"
 #include "storage/rdb/item.h"
 #include "storage/rdb/stored_definitions.h"
 #include "storage/rdb/writer.h"
@@ -32,8 +33,7 @@ struct RdbEncoderOptions {
   bool checksum = true;  // rdbchecksum; without it the checksum is written as 0, as Redis does
   // Whether stream consumers keep an active time that differs from their seen time, which Redis 7.0 cannot read.
   bool active_times = true;
-  // Listpack back lengths for Redis 8.8 and Valkey 9.1. No form suits both them and older readers (see README.md).
-  bool short_backlen = false;
+  Backlen backlen = Backlen::kAuto;
   // Whether a whole database is written with its number instead of its ID, so that Redis can load it.
   bool database_numbers = false;
 };
@@ -90,6 +90,8 @@ class RdbEncoder {
 
 // The lowest RDB version of Redis that holds the value, apart from the active times of stream consumers.
 int RequiredRdbVersion(const RdbItem& item);
+// Whether the two forms of back lengths encode the value differently.
+bool DependsOnBacklen(const RdbItem& item);
 
 // The payload of DUMP, compressed where that saves something: the value without key and expiry, the RDB version, the
 // checksum.

@@ -20,6 +20,9 @@ namespace skein::storage {
 
 class ListpackBuilder {
  public:
+  // The bytes before a text of 4096 bytes or more.
+  static constexpr size_t kLongTextHead = 5;
+
   explicit ListpackBuilder(bool short_backlen) : short_backlen_(short_backlen) { bytes_.reserve(kUsualBytes); }
 
   // Differences of ids wrap around: the upper half of the range is read as negative.
@@ -49,7 +52,7 @@ class ListpackBuilder {
     } else if (text.size() < 4096) {
       Tagged(0xe0 | text.size() >> 8, text.size(), 1);
     } else {
-      Tagged(0xf0, text.size(), 4);
+      Tagged(0xf0, text.size(), kLongTextHead - 1);
     }
     if (text.size() < kLeastReleased) {
       bytes_.append(text);

@@ -138,6 +138,19 @@ uint8_t StreamTypeOf(const Stream& stream, bool valkey, bool active_times) {
   return active_times && differs ? rdb::kTypeStream3 : rdb::kTypeStream2;
 }
 
+bool HasAmbiguousBacklen(const Stream& stream) {
+  const auto is_ambiguous = [](std::string_view text) {
+    const size_t size = ListpackBuilder::kLongTextHead + text.size();
+    return rdb::ListpackBackLength(size, /*short_form=*/true) != rdb::ListpackBackLength(size, /*short_form=*/false);
+  };
+  bool found = false;
+  stream.ForEach(0, stream.size(), [&](const StreamEntry& entry) {
+    entry.ForEachPair(
+        [&](std::string_view field, std::string_view value) { found |= is_ambiguous(field) || is_ambiguous(value); });
+  });
+  return found;
+}
+
 void WriteStream(const Stream& stream, uint8_t type, bool short_backlen, CompressionLuck* luck, RdbWriter* writer,
                  absl::FunctionRef<void()> pause) {
   uint64_t nodes = 0;

@@ -11,7 +11,10 @@ namespace skein::storage {
 // The oldest type that holds the stream. `valkey`, `active_times`: see RdbEncoderOptions.
 uint8_t StreamTypeOf(const Stream& stream, bool valkey, bool active_times);
 
-// `type` is the result of StreamTypeOf. `pause` is called after each part, and may drain the output.
+// Whether a field or value has one of the sizes at which the two forms of back lengths differ.
+bool HasAmbiguousBacklen(const Stream& stream);
+
+// `type` is the result of StreamTypeOf, or a later one. `pause` is called after each part, and may drain the output.
 void WriteStream(const Stream& stream, uint8_t type, bool short_backlen, CompressionLuck* luck, RdbWriter* writer,
                  absl::FunctionRef<void()> pause);
 

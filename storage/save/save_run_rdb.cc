@@ -48,7 +48,7 @@ absl::Status SaveRun::BeginRdb() {
                                                            .compress = plan_.options.compress,
                                                            .checksum = plan_.options.checksum,
                                                            .active_times = plan_.options.valkey,
-                                                           .short_backlen = plan_.options.short_backlen,
+                                                           .backlen = plan_.options.backlen,
                                                            .database_numbers = plan_.database_numbers});
   if (elsewhere_) {
     rdb_output_->file.Use(std::move(plan_.into));

@@ -21,7 +21,8 @@ std::string PayloadOf(const Entry& value) {
   IntText scratch;
   RdbItem item;
   SetValue(value, &scratch, &item);
-  return EncodeDumpPayload(item, {.effort = kCompressInRecords});
+  // The long form needs no newer stream type, so the payload stays within the level of its effect.
+  return EncodeDumpPayload(item, {.effort = kCompressInRecords, .backlen = Backlen::kLong});
 }
 
 }  // namespace

@@ -31,7 +31,7 @@ constexpr size_t kExportPartBytes = size_t{64} << 10;
 void AsOneEffect(const RdbItem& item, EmitEffect sink) {
   const Decimal time(item.expire_at == kNoExpiry ? 0 : item.expire_at);
   if (item.type != ValueType::kString) {
-    const std::string payload = EncodeDumpPayload(item, {.effort = kCompressQuickly});
+    const std::string payload = EncodeDumpPayload(item, {.effort = kCompressQuickly, .backlen = Backlen::kLong});
     return sink(Verb::kRestore, std::array<std::string_view, 3>{item.key, time.text(), payload}, {});
   }
   IntText scratch;

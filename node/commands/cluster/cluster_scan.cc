@@ -1,12 +1,11 @@
 // CLUSTERSCAN: iterates over the keys of the whole cluster in slot order. Replies were compared with Valkey 9.1.
 //
-// A cursor is `FINGERPRINT-{TAG}-POSITION`. The tag hashes to the slot that is being scanned, so clients route a cursor
-// like a key. A position depends on the process's hash seed, which the fingerprint stands for: after a restart,
-// failover or migration, the slot is scanned again from its start.
+// A cursor is `FINGERPRINT-{TAG}-NUMBER`. The tag hashes to the slot that is being scanned, so clients route a cursor
+// like a key. The number is a ScanCursor within that slot, and the fingerprint is a longer one of the same process:
+// after a restart, failover or migration, the slot is scanned again from its start.
 //
-// SCAN on proxy-port runs here too. Its cursor is a number: the slot in bits 0..13, the rest of the position up to bit
-// 33, and 19 bits of the fingerprint above. Release 0.4.0 has the slot in the same bits and its fingerprint in bits
-// 48..62, so each release takes the other's cursor for that of another process, and scans the slot again.
+// SCAN on proxy-port runs here too. Its cursor is only the number, which has the slot in bits 0..13. At the start of a
+// slot it has no other bits, and suits every process.
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -34,7 +33,7 @@ struct ClusterScanQuery {
   std::optional<uint16_t> only_slot;  // SLOT
   bool initial = false;               // the cursor is 0
   uint16_t slot = 0;
-  uint64_t position = 0;
+  ScanCursor cursor;
 };
 
 std::string_view ScanFingerprint(const Call& call) {
@@ -47,7 +46,7 @@ bool ParseNumericCursor(const Call& call, ClusterScanQuery* query) {
   uint64_t cursor = 0;
   if (!ParseUint64(call.argv[1], &cursor)) return false;
   query->slot = cursor % storage::kSlots;
-  query->position = PortableCursors(call.node->process().run_id).PositionOf(cursor);
+  query->cursor = ScanCursor(*call.node, cursor == query->slot ? 0 : cursor);
   return true;
 }
 
@@ -66,13 +65,15 @@ uint32_t NumericTagOf(uint16_t slot) {
   return kTags[slot];
 }
 
-bool ParseClusterCursor(std::string_view cursor, std::string_view fingerprint, ClusterScanQuery* query) {
+bool ParseClusterCursor(const Call& call, ClusterScanQuery* query) {
+  const std::string_view cursor = call.argv[1];
   query->initial = cursor == "0";
   if (query->initial) return true;
   const size_t open = cursor.find("-{"), close = cursor.find("}-");
   if (open == cursor.npos || close == cursor.npos || close <= open + 2) return false;
-  if (!ParseUint64(cursor.substr(close + 2), &query->position)) return false;
-  if (cursor.substr(0, open) != fingerprint) query->position = 0;
+  uint64_t number = 0;
+  if (!ParseUint64(cursor.substr(close + 2), &number)) return false;
+  query->cursor = ScanCursor(*call.node, number, cursor.substr(0, open) != ScanFingerprint(call));
   query->slot = storage::KeySlot(cursor);
   return true;
 }
@@ -93,7 +94,7 @@ const char* ParseClusterScan(const Call& call, ClusterScanQuery* query) {
   }
   if (const char* const error = query->filter.SetCaller(call)) return error;
   if (numeric) return nullptr;
-  if (!ParseClusterCursor(call.argv[1], ScanFingerprint(call), query)) return "ERR Invalid cursor";
+  if (!ParseClusterCursor(call, query)) return "ERR Invalid cursor";
   const bool mismatch = !query->initial && query->only_slot.value_or(query->slot) != query->slot;
   return mismatch ? "ERR Cursor slot mismatch with SLOT argument" : nullptr;
 }
@@ -108,18 +109,17 @@ Verdict RouteScan(const Call& call, uint16_t slot) {
                         [] { return Routing::Presence{.missing = 1, .existing = 1}; });
 }
 
-// `slot` above `last` ends the iteration.
-void ReplyScanPage(Call& call, uint32_t slot, uint32_t last, uint64_t position,
+// `slot` above `last` ends the iteration. `number` is a ScanCursor, or 0 at the start of the slot.
+void ReplyScanPage(Call& call, uint32_t slot, uint32_t last, uint64_t number,
                    const std::vector<std::string_view>& keys) {
   call.reply->Array(2);
   if (slot > last) {
     call.reply->Bulk("0");
   } else if (HasNumericCursor(call)) {
-    call.reply->Bulk(
-        std::to_string(position == 0 ? slot : PortableCursors(call.node->process().run_id).CursorOf(position)));
+    call.reply->Bulk(std::to_string(number == 0 ? slot : number));
   } else {
-    call.reply->Bulk(fmt::format("{}-{{{}}}-{}", position == 0 ? "0" : ScanFingerprint(call),
-                                 NumericTagOf(static_cast<uint16_t>(slot)), position));
+    call.reply->Bulk(fmt::format("{}-{{{}}}-{}", number == 0 ? "0" : ScanFingerprint(call),
+                                 NumericTagOf(static_cast<uint16_t>(slot)), number));
   }
   call.reply->Array(keys.size());
   for (const std::string_view key : keys) call.reply->Bulk(key);
@@ -137,10 +137,10 @@ void ClusterScan(Call& call) {
 
   std::vector<storage::Shard*> shards;
   call.loop->ForEachShard([&shards](storage::Shard& shard, const SlotStats*) { shards.push_back(&shard); });
-  const auto count = static_cast<uint64_t>(query.filter.count);
+  const auto count = static_cast<uint64_t>(query.cursor.Count(query.filter.count));
   std::vector<std::string_view> keys;
   uint32_t slot = query.slot;
-  uint64_t position = query.position, visited = 0;
+  uint64_t position = query.cursor.position(), visited = 0;
   for (; slot <= last && visited < count; ++slot) {
     const auto one = static_cast<uint16_t>(slot);
     storage::Shard& shard = *shards[slot % shards.size()];
@@ -157,7 +157,9 @@ void ClusterScan(Call& call) {
     });
     if (position != 0) break;
   }
-  ReplyScanPage(call, slot, last, position, keys);
+  if (slot != query.slot) query.cursor.ForgetRestarts();
+  const std::optional<uint64_t> next = query.cursor.Next(position);
+  next ? ReplyScanPage(call, slot, last, *next, keys) : call.reply->Error(ScanCursor::kTooManyRestarts);
   // The end of this pass deletes the omitted keys, and the reply waits for that.
   if (call.loop->routing().governs()) call.loop->ForEachShard([](storage::Shard&, const SlotStats*) {});
 }

@@ -116,10 +116,11 @@ void RunDump(Call& call) {
   IntText scratch;
   RdbItem item;
   storage::SetValue(*entry, &scratch, &item);
+  const storage::Backlen backlen = storage::BacklenNamed(call.config->rdb_listpack_backlen);
   call.reply->Bulk(storage::EncodeDumpPayload(item, {.valkey = call.config->rdb_dialect == "valkey",
                                                      .compress = call.config->rdbcompression,
                                                      .effort = DumpEffort(*entry),
-                                                     .short_backlen = call.config->rdb_listpack_backlen == "short"}));
+                                                     .backlen = backlen}));
 }
 
 bool ReplicasRead(const Call& call, std::string_view payload) {

@@ -1,14 +1,11 @@
 // KEYS and SCAN.
 //
-// SCAN walks the shards one after the other. Its cursor is all the state there is:
-//
-//     bits 0..13    the shard's index
-//     bits 14..47   where the shard's own scan stands
+// SCAN walks the shards one after the other. Its cursor (scan_cursor.h) is all the state there is. The position in it
+// is a cursor of storage::Shard::Scan, whose slot also names the shard; the first slot of a shard is the shard's index.
 //
 // 0 starts and ends. A call goes on in the cursor's shard, and then takes each following shard whole for as long as
 // that stays within COUNT. A key that is there throughout is in one shard throughout, and that shard's scan delivers
-// it; so the guarantee of one shard is the guarantee of the node. A cursor that names a shard that is not there (made
-// up, or from before a restart with fewer shards) ends the scan. A whole database uses scan_cursor.h instead.
+// it; so the guarantee of one shard is the guarantee of the node.
 #include <cstdint>
 #include <cstring>
 #include <optional>
@@ -33,12 +30,9 @@ namespace {
 using storage::Entry;
 using storage::kNoSlot;
 
-constexpr int kShardBits = 14;
-constexpr uint64_t kShardMask = (uint64_t{1} << kShardBits) - 1;
-static_assert(kShardBits + storage::Database::kScanCursorBits <= kClientCursorBits);
-
 struct ScanQuery {
-  uint64_t cursor = 0;
+  ScanCursor cursor;
+  uint64_t first_shard = 0;
   ScanFilter filter;
 };
 
@@ -51,12 +45,29 @@ struct ScanPage {
 // Returns the error, or null.
 const char* ParseScan(const Call& call, ScanQuery* query) {
   const Args argv = call.argv;
-  if (!ParseUint64(argv[1], &query->cursor)) return "ERR invalid cursor";
+  uint64_t number = 0;
+  if (!ParseUint64(argv[1], &number)) return "ERR invalid cursor";
   for (size_t i = 2; i < argv.size(); i += 2) {
     if (i + 1 == argv.size()) return "ERR syntax error";
     if (const char* const error = query->filter.Set(argv[i], argv[i + 1])) return error;
   }
+  query->cursor = ScanCursor(*call.node, number);
+  query->first_shard = query->cursor.position() % storage::kSlots % call.node->shard_count();
+  query->filter.count = query->cursor.Count(query->filter.count);
   return query->filter.SetCaller(call);
+}
+
+// Writes the reply up to its keys, or else an error.
+bool BeginScanReply(Call& call, const ScanQuery& query, uint64_t position, uint64_t keys) {
+  const std::optional<uint64_t> next = query.cursor.Next(position);
+  if (!next) {
+    call.reply->Error(ScanCursor::kTooManyRestarts);
+    return false;
+  }
+  call.reply->Array(2);
+  call.reply->Bulk(std::to_string(*next));
+  call.reply->Array(keys);
+  return true;
 }
 
 // The storage shard that has the database writes the entire reply.
@@ -64,16 +75,13 @@ void ScanWholeDatabase(Call& call, const ScanQuery& query) {
   storage::Shard& shard = *call.shard;
   const uint32_t db = call.caller.db;
   if (!shard.keyspace().OwnsSlot(storage::WholeSlot(db))) return;
-  const PortableCursors cursors(call.node->process().run_id);
   std::vector<std::string_view> keys;
   const auto collect = [&](const Entry& entry) {
     if (query.filter.Matches(entry) && !shard.expiration().OmitIfExpired(db, entry)) keys.push_back(entry.key());
   };
   const uint64_t position =
-      shard.Scan(db, cursors.PositionOf(query.cursor), query.filter.count, storage::WholeSlot(db), collect);
-  call.reply->Array(2);
-  call.reply->Bulk(std::to_string(cursors.CursorOf(position)));
-  call.reply->Array(keys.size());
+      shard.Scan(db, query.cursor.position(), query.filter.count, storage::WholeSlot(db), collect);
+  if (!BeginScanReply(call, query, position, keys.size())) return;
   for (const std::string_view key : keys) call.reply->Bulk(key);
 }
 
@@ -128,7 +136,7 @@ void RunScan(Call& call) {
   if (ParseScan(call, &query) != nullptr) return;
   if (storage::IsWhole(call.caller.db)) return ScanWholeDatabase(call, query);
   storage::Shard& shard = *call.shard;
-  const uint64_t first = query.cursor & kShardMask;
+  const uint64_t first = query.first_shard;
   const auto count = static_cast<uint64_t>(query.filter.count);
   // In a sharded cluster, as in Redis, a pattern with a hash tag visits only the keys of that slot.
   const uint16_t slot = Sharded(*call.config) ? SlotOfPattern(query.filter.pattern) : kNoSlot;
@@ -139,7 +147,7 @@ void RunScan(Call& call) {
   Buffer* const out = call.reply->buffer();
   const size_t head = out->size();
   out->Append({reinterpret_cast<const char*>(&page), sizeof(page)});
-  const uint64_t from = shard.index() == first ? query.cursor >> kShardBits : 0;
+  const uint64_t from = shard.index() == first ? query.cursor.position() : 0;
   page.next = shard.Scan(call.caller.db, from, count, slot, [&](const Entry& entry) {
     ++page.visited;
     if (!query.filter.Matches(entry) || shard.migration().pinned_slots().IsHidden(call.caller.db, entry.key()) ||
@@ -158,7 +166,7 @@ void MergeScan(Call& call, Partials partials) {
     for (const std::string_view partial : partials) call.reply->Raw(partial);
     return;
   }
-  const uint64_t first = query.cursor & kShardMask;
+  const uint64_t first = query.first_shard;
   uint64_t end = first, next = 0, visited = 0, keys = 0;
   for (; end < partials.size() && next == 0; ++end) {
     ScanPage page;
@@ -169,11 +177,9 @@ void MergeScan(Call& call, Partials partials) {
       break;
     }
     keys += page.keys;
-    if (page.next != 0) next = page.next << kShardBits | end;
+    next = page.next;
   }
-  call.reply->Array(2);
-  call.reply->Bulk(std::to_string(next));
-  call.reply->Array(keys);
+  if (!BeginScanReply(call, query, next, keys)) return;
   for (uint64_t i = first; i < end; ++i) call.reply->Raw(partials[i].substr(sizeof(ScanPage)));
 }
 

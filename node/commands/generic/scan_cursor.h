@@ -1,36 +1,48 @@
-// Numeric SCAN cursors that a client may bring to another process, after a failover or a migration.
+// The cursors of SCAN, CLUSTERSCAN, HSCAN, SSCAN and ZSCAN.
 //
-// A position in a table depends on the process's hash seed, so the cursor carries a fingerprint of the process above
-// the position. Any other process scans the slot again from its start.
+// A scan goes in the order of hashes, whose seed each process chooses at random, so a position means nothing to another
+// process. A cursor therefore names the process that issued it, and any other process restarts the scan. The cursor
+// counts these restarts, because a client that alternates between nodes would otherwise never finish.
+//
+//     bits 0..31    the position
+//     bits 32..33   the number of restarts
+//     bits 34..52   a fingerprint, never 0, of the process and its number of storage shards, which a replica can change
+//
+// The higher bits stay clear, because some clients keep a cursor in a double.
 #ifndef SKEIN_NODE_COMMANDS_GENERIC_SCAN_CURSOR_H_
 #define SKEIN_NODE_COMMANDS_GENERIC_SCAN_CURSOR_H_
 
 #include <cstdint>
-#include <functional>
+#include <optional>
 #include <string_view>
 
-#include "storage/keyspace/keyspace.h"
+#include "node/api/node.h"
 
 namespace skein::node {
 
-// Some clients keep a cursor in a double, which holds integers of this many bits exactly.
-inline constexpr int kClientCursorBits = 53;
-
-class PortableCursors {
+class ScanCursor {
  public:
-  explicit PortableCursors(std::string_view run_id)
-      : fingerprint_(std::hash<std::string_view>()(run_id) % (uint64_t{1} << (kClientCursorBits - kPositionBits))) {}
+  static constexpr int kPositionBits = 32;
+  static constexpr std::string_view kTooManyRestarts =
+      "ERR the scan has moved between nodes too often to finish; start again with cursor 0, and stay on one node";
 
-  // `position` is a cursor of storage::Shard::Scan. 0 stays 0.
-  uint64_t CursorOf(uint64_t position) const { return position == 0 ? 0 : fingerprint_ << kPositionBits | position; }
-  uint64_t PositionOf(uint64_t cursor) const {
-    return cursor >> kPositionBits == fingerprint_ ? cursor % (uint64_t{1} << kPositionBits) : 0;
-  }
+  ScanCursor() = default;
+  // `number` comes from a client. `known_foreign`: the caller knows that another process has issued it.
+  ScanCursor(const Node& node, uint64_t number, bool known_foreign = false);
+
+  // Where this call starts.
+  uint64_t position() const { return position_; }
+  // How many elements this call visits if the client asks for `count`. A restart visits more, so that a small scan
+  // ends however often it moves.
+  int64_t Count(int64_t count) const;
+  // The cursor for the position at which this call has stopped; 0 stays 0. If there is none, reply kTooManyRestarts.
+  std::optional<uint64_t> Next(uint64_t position) const;
+  // Call when the scan has passed a point that no restart goes back beyond.
+  void ForgetRestarts() { restarts_ = 0; }
 
  private:
-  static constexpr int kPositionBits = storage::Database::kScanCursorBits;
-
-  uint64_t fingerprint_;
+  uint64_t fingerprint_ = 0, position_ = 0, restarts_ = 0;
+  bool restarted_ = false;
 };
 
 }  // namespace skein::node

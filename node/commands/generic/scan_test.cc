@@ -82,21 +82,17 @@ TEST(Scan, ACallDoesBoundedWorkAndAQuietScanDeliversEachKeyOnce) {
   for (const auto& [key, n] : times) EXPECT_EQ(n, 1) << key;
 }
 
-TEST(Scan, CursorsNameTheShardAndAnyNumberEnds) {
+TEST(Scan, ACallCrossesShardsAndAnUnknownCursorRestarts) {
   Harness h(4, true);
   for (int i = 0; i < 100; ++i) h.Run({"SET", "k" + std::to_string(i), "v"});
   // One call goes on into further shards, as far as COUNT allows.
   EXPECT_EQ(Scan(h, "0", {"COUNT", "1000"}).keys.size(), 100u);
   EXPECT_EQ(Scan(h, "0", {"COUNT", "1000"}).cursor, "0");
   EXPECT_NE(Scan(h, "0", {"COUNT", "40"}).cursor, "0");
-  EXPECT_EQ(Scan(h, "3", {"COUNT", "1000"}).cursor, "0");
   for (const char* made_up : {"4", "16383", "18446744073709551615", "123456789012345", "9007199254740993"}) {
-    std::string cursor = made_up;
-    int calls = 0;
-    do {
-      cursor = Scan(h, cursor).cursor;
-      ASSERT_LT(++calls, 2000) << made_up;
-    } while (cursor != "0");
+    const Page page = Scan(h, made_up);
+    EXPECT_EQ(page.keys.size(), 100u) << made_up;
+    EXPECT_EQ(page.cursor, "0") << made_up;
   }
 }
 
@@ -105,11 +101,7 @@ TEST(Scan, ShowsNoKeyWhoseTimeHasPassed) {
   h.Run("SET a 1 PX 10");
   h.Run("SET b 1");
   h.now_ms += 100;
-  std::set<std::string> seen;
-  for (const char* cursor : {"0", "1"}) {
-    for (const std::string& key : Scan(h, cursor, {"COUNT", "100"}).keys) seen.insert(key);
-  }
-  EXPECT_EQ(seen, std::set<std::string>{"b"});
+  EXPECT_EQ(Scan(h, "0", {"COUNT", "100"}).keys, std::vector<std::string>{"b"});
 }
 
 TEST(Keys, GathersTheShardsAndUsesAHashTag) {

@@ -158,18 +158,18 @@ void RunHscan(Call& call) {
   bool refused;
   const std::optional<LiveHash> hash = Read(call, &refused);
   if (refused) return;
-  if (!hash) return ElementScan::Reply(call, 0, 0, {});  // whatever the other words are
+  if (!hash) return scan.Reply(call, 0, 0, {});  // whatever the other words are
   if (!scan.ReadOptions(call, "novalues")) return;
   Buffer found;
   ReplyWriter pairs = call.reply->Nested(&found, call.reply->resp());
   size_t total = 0;
-  const uint64_t next = hash->all().Scan(scan.cursor(), scan.count(), [&](const FieldValue& pair) {
+  const uint64_t next = hash->all().Scan(scan.position(), scan.count(), [&](const FieldValue& pair) {
     if (!hash->IsLive(pair) || !scan.Wants(pair.field)) return;
     pairs.Bulk(pair.field);
     if (scan.values()) pairs.Bulk(pair.value);
     total += scan.values() ? 2 : 1;
   });
-  ElementScan::Reply(call, next, total, found);
+  scan.Reply(call, next, total, found);
 }
 
 }  // namespace skein::node

@@ -77,9 +77,10 @@ int64_t FindJsonElement(const json::Value& array, const json::Value& wanted, int
   const int64_t size = array.size();
   const int64_t end = stop <= 0 ? stop + size : std::min(stop, size);
   int64_t position = start < 0 ? std::max<int64_t>(start + size, 0) : start;
-  // Equal values differ in length only by the signs of zeros.
+  // Equal values differ in length only by the forms of their numbers, such as 0.1 and 0.10000000000000001.
+  constexpr size_t kLongerForm = 16;
   const auto differs = [&](std::string_view, const json::Value& element) {
-    return (wanted.extent() > 2 * element.extent() || !element.Equals(wanted)) && ++position < end;
+    return (wanted.extent() > kLongerForm * element.extent() || !element.Equals(wanted)) && ++position < end;
   };
   if (position < end) array.ForEach(differs, position);
   return position < end ? position : -1;

@@ -6,6 +6,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/working_memory.h"
 #include "storage/modules/json/document.h"
+#include "storage/modules/json/filter_check.h"
 
 namespace skein::node {
 
@@ -28,7 +29,11 @@ bool ParseJsonText(Call& call, std::string_view* text, std::string* buffer, json
       !CheckWorkingMemory(call, text->size() * json::kParseMemoryFactor)) {
     return false;
   }
-  if (IsImported(call)) options.max_depth = json::kMaxLoadedDepth;
+  if (IsImported(call)) {
+    options.max_depth = json::kMaxLoadedDepth;
+  } else {
+    options.exact_numbers = true;
+  }
   const json::Parsed parsed = json::Parse(*text, buffer, options);
   *text = parsed.text;
   return parsed.error.empty() || FailJson(call, "ERR ", parsed.error);
@@ -55,6 +60,12 @@ uint64_t TextSizeOf(const json::Matches& matches) {
   return size;
 }
 
+bool CheckJsonFilters(Call& call, const json::Path& path) {
+  if (IsImported(call)) return true;
+  const std::string error = json::CheckFilters(path);
+  return error.empty() || FailJson(call, "ERR ", error);
+}
+
 bool JsonKey::Open(const storage::Entry* entry, size_t argument_bytes) {
   const std::optional<std::string_view> stored = ModuleBytes(entry, storage::ModuleId::kJson);
   if (!stored) return FailJson(call_, "Existing key has wrong Redis type");
@@ -66,6 +77,10 @@ bool JsonKey::Open(const storage::Entry* entry, size_t argument_bytes) {
 bool JsonKey::OpenToRead(size_t argument) { return Open(FindToRead(call_, call_.key(argument))); }
 
 json::Value JsonKey::root() const { return json::RootOf(stored_); }
+
+json::Semantics JsonKey::semantics() const {
+  return IsImported(call_) ? json::Semantics::kRedis : json::Semantics::kSkein;
+}
 
 bool JsonKey::SelectEach(const json::Path& path, json::MatchVisitor visit) {
   if (!CheckJsonPath(call_, path)) return false;
@@ -85,14 +100,14 @@ bool JsonKey::SelectEach(const json::Path& path, json::MatchVisitor visit) {
 
 bool JsonKey::VisitMatches(const json::Path& path, json::WorkBudget* budget, json::MatchVisitor visit) {
   bool visited = true;
-  const std::string_view error =
-      json::SelectEach(path, root(), budget, [&](const json::Match& match) { return visited = visit(match); });
+  const auto visit_one = [&](const json::Match& match) { return visited = visit(match); };
+  const std::string_view error = json::SelectEach(path, root(), budget, visit_one, semantics());
   return visited && (error.empty() || FailJson(call_, "ERR ", error));
 }
 
 bool JsonKey::SelectIn(const json::Value& root, const json::Path& path, json::Matches* matches) {
   if (!CheckJsonPath(call_, path)) return false;
-  const std::string_view error = json::Select(path, root, &budget_, matches);
+  const std::string_view error = json::Select(path, root, &budget_, matches, semantics());
   return error.empty() || FailJson(call_, "ERR ", error);
 }
 

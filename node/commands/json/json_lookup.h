@@ -41,8 +41,10 @@ uint64_t TextSizeOf(const json::Matches& matches);
 inline std::string_view JsonPathArgument(const Call& call, size_t argument = 2) {
   return argument < call.argv.size() ? call.argv[argument] : ".";
 }
+bool CheckJsonFilters(Call& call, const json::Path& path);
 inline bool CheckJsonPath(Call& call, const json::Path& path) {
-  return path.error().empty() || FailJson(call, "ERR ", path.error());
+  if (!path.error().empty()) return FailJson(call, "ERR ", path.error());
+  return path.filters().empty() || CheckJsonFilters(call, path);
 }
 inline void KeepFirstIfLegacy(const json::Path& path, json::Matches* matches) {
   if (path.is_legacy() && matches->size() > 1) matches->erase(matches->begin() + 1, matches->end());
@@ -70,6 +72,7 @@ class JsonKey {
   }
 
  private:
+  json::Semantics semantics() const;
   bool VisitMatches(const json::Path& path, json::WorkBudget* budget, json::MatchVisitor visit);
 
   Call& call_;

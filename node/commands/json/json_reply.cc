@@ -16,7 +16,16 @@ void ReplyJsonText(ReplyWriter& reply, const json::Value& value) {
 
 void ReplyJsonNumber(ReplyWriter& reply, std::string_view text) {
   const json::Number number = json::Number::Of(text);
-  number.integer ? reply.Integer(*number.integer) : reply.Double(number.real);
+  if (number.integer) return reply.Integer(*number.integer);
+  const bool big = json::IsWrittenAsInteger(text);
+  if (!big) {
+    std::string shortest;
+    json::AppendDouble(number.real, &shortest);
+    if (shortest == text) return reply.Double(number.real);
+  }
+  // A double would lose digits.
+  if (reply.resp() == 2) return reply.Bulk(text);
+  reply.Raw(std::string(big ? "(" : ",").append(text).append("\r\n"));
 }
 
 void ReplyJsonName(ReplyWriter& reply, std::string_view escaped) {

@@ -178,7 +178,7 @@ bool MergeJsonPatch(JsonWriter& writer, const json::Match& target, const json::V
 
 // Empty if there is nothing to clear.
 std::string_view ClearedJsonText(const json::Value& value) {
-  if (value.type() == json::Type::kNumber) return value.number().real == 0 ? "" : "0";
+  if (value.type() == json::Type::kNumber) return std::is_eq(json::CompareNumbers(value.text(), "0")) ? "" : "0";
   if (!value.is_container() || value.size() == 0) return "";
   return value.type() == json::Type::kArray ? "[]" : "{}";
 }

@@ -1,7 +1,5 @@
 // The JSON commands that change values of one type, and return a result for each match.
 #include <algorithm>
-#include <charconv>
-#include <cmath>
 #include <optional>
 #include <string>
 
@@ -9,6 +7,8 @@
 #include "node/commands/json/json.h"
 #include "node/commands/json/json_reply.h"
 #include "node/commands/json/json_writer.h"
+#include "node/commands/module_key.h"
+#include "storage/modules/json/arithmetic.h"
 
 namespace skein::node {
 namespace {
@@ -109,57 +109,23 @@ class JsonUpdate {
   std::string texts_;
 };
 
-// Holds both signed and unsigned 64-bit integers.
-using WideInteger = __int128_t;
-
-std::optional<WideInteger> WideIntegerOf(const json::Number& number, std::string_view text) {
-  if (number.integer) return *number.integer;
-  uint64_t integer = 0;
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), integer);
-  if (read.ec != std::errc() || read.ptr != text.data() + text.size()) return std::nullopt;
-  return integer;
-}
-
-// `on_integers` returns true on overflow.
-void RunJsonArithmetic(Call& call, bool (*on_integers)(WideInteger, WideInteger, WideInteger*),
-                       double (*on_reals)(double, double)) {
-  std::optional<json::Number> operand;
-  std::optional<WideInteger> right;
+void RunJsonArithmetic(Call& call, json::Operation operation) {
+  std::string_view operand;
+  std::string buffer;
   const auto compute = [&](JsonWriter& writer, const json::Match& match, JsonResult* result) {
-    if (!operand) {
-      std::string_view text = call.argv[3];
-      std::string buffer;
-      if (!ParseJsonText(call, &text, &buffer)) return false;
-      if (json::Value(text).type() != json::Type::kNumber) return FailJson(call, "bad input number");
-      operand = json::Number::Of(text);
-      right = WideIntegerOf(*operand, text);
+    if (operand.empty()) {
+      operand = call.argv[3];
+      if (!ParseJsonText(call, &operand, &buffer)) return false;
+      if (json::Value(operand).type() != json::Type::kNumber) return FailJson(call, "bad input number");
     }
-    const json::Number number = match.value.number();
-    if (const auto left = WideIntegerOf(number, match.value.text()); left && right) {
-      // As in Redis, signed operands must give a signed result.
-      const WideInteger highest = number.integer && operand->integer ? uint64_t{INT64_MAX} : UINT64_MAX;
-      WideInteger integer = 0;
-      if (on_integers(*left, *right, &integer) || integer < INT64_MIN || integer > highest)
-        return FailJson(call, "ERR numeric overflow");
-      result->text =
-          integer < 0 ? std::to_string(static_cast<int64_t>(integer)) : std::to_string(static_cast<uint64_t>(integer));
-    } else {
-      const double real = on_reals(number.real, operand->real);
-      if (!std::isfinite(real)) return FailJson(call, "ERR result is not a number");
-      json::AppendDouble(real, &result->text);
-    }
-    return writer.Set(match, writer.Keep(result->text));
+    // A long operand takes time for each match.
+    if (!writer.Spend(operand.size() / 32)) return false;
+    const std::string_view error =
+        json::Compute(operation, match.value.text(), operand, /*may_round=*/IsImported(call), &result->text);
+    return error.empty() ? writer.Set(match, writer.Keep(result->text)) : FailJson(call, "ERR ", error);
   };
   JsonUpdate update(call, call.argv[2]);
   if (update.Apply(json::Type::kNumber, compute)) update.ReplyNumbers();
-}
-
-bool PowerOverflows(WideInteger base, WideInteger exponent, WideInteger* power) {
-  for (*power = 1; exponent > 0; exponent /= 2) {
-    if (exponent % 2 == 1 && __builtin_mul_overflow(*power, base, power)) return true;
-    if (exponent > 1 && __builtin_mul_overflow(base, base, &base)) return true;
-  }
-  return exponent < 0;
 }
 
 // Without an index, appends.
@@ -184,21 +150,9 @@ uint32_t NearestJsonElement(int64_t index, int64_t size) {
 
 }  // namespace
 
-void RunJsonNumincrby(Call& call) {
-  RunJsonArithmetic(
-      call, [](WideInteger a, WideInteger b, WideInteger* sum) { return __builtin_add_overflow(a, b, sum); },
-      [](double a, double b) { return a + b; });
-}
-
-void RunJsonNummultby(Call& call) {
-  RunJsonArithmetic(
-      call, [](WideInteger a, WideInteger b, WideInteger* product) { return __builtin_mul_overflow(a, b, product); },
-      [](double a, double b) { return a * b; });
-}
-
-void RunJsonNumpowby(Call& call) {
-  RunJsonArithmetic(call, PowerOverflows, [](double a, double b) { return std::pow(a, b); });
-}
+void RunJsonNumincrby(Call& call) { RunJsonArithmetic(call, json::Operation::kAdd); }
+void RunJsonNummultby(Call& call) { RunJsonArithmetic(call, json::Operation::kMultiply); }
+void RunJsonNumpowby(Call& call) { RunJsonArithmetic(call, json::Operation::kPower); }
 
 void RunJsonToggle(Call& call) {
   JsonUpdate update(call, call.argv[2]);

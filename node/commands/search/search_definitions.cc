@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "fmt/format.h"
 #include "node/api/allocation_check.h"
 #include "node/commands/lookup.h"
 #include "node/commands/search/cluster_job.h"
@@ -16,10 +17,23 @@
 #include "node/commands/search/shared_indexes.h"
 #include "node/shards/shard_set.h"
 #include "node/util/words.h"
+#include "storage/modules/json/filter_check.h"
 #include "storage/search/index/reader.h"
 
 namespace skein::node {
 namespace {
+
+// Checks the fields that a client adds. Parsing leaves this out, so that every stored definition opens.
+absl::Status CheckNewJsonPaths(const search::Definition& definition, size_t old_fields) {
+  for (const search::Field& field : std::span(definition.fields).subspan(old_fields)) {
+    if (field.path == nullptr) continue;
+    if (const std::string error = storage::json::CheckFilters(*field.path); !error.empty()) {
+      return absl::InvalidArgumentError(
+          fmt::format("Invalid JSONPath '{}' in attribute '{}': {}", field.identifier, field.name, error));
+    }
+  }
+  return absl::OkStatus();
+}
 
 // Stores what the registry has under these names, and replies.
 void StoreIndexes(SearchCall& context, const search::IndexRegistry& registry, std::span<const std::string_view> names) {
@@ -108,9 +122,10 @@ class ClusterDropJob final : public ClusterJob {
 }  // namespace
 
 absl::Status FtCreate(SearchCall& context) {
-  if (context.is_entry()) return ChangeSharedIndexes(context);
   absl::StatusOr<search::Definition> definition = search::ParseCreate(context.call.argv.subspan(1));
   if (!definition.ok()) return definition.status();
+  if (absl::Status paths = CheckNewJsonPaths(*definition, 0); !paths.ok()) return paths;
+  if (context.is_entry()) return ChangeSharedIndexes(context);
   absl::Status status = context.CheckKeyAccess(*definition);
   search::IndexRegistry registry = context.indexes->registry();
   if (status.ok()) status = registry.Create(*std::move(definition)).status();
@@ -125,9 +140,16 @@ absl::Status FtAlter(SearchCall& context) {
         "OOM The node is too full to index the existing keys again, so the index would become unusable: raise "
         "maxmemory first");
   }
-  if (context.is_entry()) return ChangeSharedIndexes(context);
   const Args argv = context.call.argv;
-  absl::Status status = context.Find(argv[1]).status();
+  const absl::StatusOr<FoundIndex> index = context.Find(argv[1]);
+  if (index.ok()) {
+    const absl::StatusOr<search::Definition> altered = search::ParseAlter(*index->definition, argv.subspan(2));
+    absl::Status paths =
+        altered.ok() ? CheckNewJsonPaths(*altered, index->definition->fields.size()) : absl::OkStatus();
+    if (!paths.ok()) return paths;
+  }
+  if (context.is_entry()) return ChangeSharedIndexes(context);
+  absl::Status status = index.status();
   search::IndexRegistry registry = context.indexes->registry();
   if (status.ok()) status = registry.Alter(argv[1], argv.subspan(2)).status();
   if (status.ok()) StoreIndexes(context, registry, argv.subspan(1, 1));

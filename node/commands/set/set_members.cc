@@ -91,17 +91,17 @@ void RunSscan(Call& call) {
   bool refused;
   const std::optional<Set> set = Read(call, &refused);
   if (refused) return;
-  if (!set) return ElementScan::Reply(call, 0, 0, {});  // whatever the other words are
+  if (!set) return scan.Reply(call, 0, 0, {});  // whatever the other words are
   if (!scan.ReadOptions(call)) return;
   Buffer found;
   ReplyWriter members = call.reply->Nested(&found, call.reply->resp());
   size_t total = 0;
-  const uint64_t next = set->Scan(scan.cursor(), scan.count(), [&](std::string_view member) {
+  const uint64_t next = set->Scan(scan.position(), scan.count(), [&](std::string_view member) {
     if (!scan.Wants(member)) return;
     members.Bulk(member);
     ++total;
   });
-  ElementScan::Reply(call, next, total, found);
+  scan.Reply(call, next, total, found);
 }
 
 }  // namespace skein::node

@@ -202,19 +202,19 @@ void RunZscan(Call& call) {
   bool refused;
   const std::optional<SortedSet> set = ReadSortedSet(call, &refused);
   if (refused) return;
-  if (!set) return ElementScan::Reply(call, 0, 0, {});  // whatever the other words are
+  if (!set) return scan.Reply(call, 0, 0, {});  // whatever the other words are
   if (!scan.ReadOptions(call, "noscores")) return;
   Buffer found;
   // Scores are bulk strings here, also in RESP3.
   ReplyWriter members = call.reply->Nested(&found, /*resp=*/2);
   size_t total = 0;
-  const uint64_t next = set->Scan(scan.cursor(), scan.count(), [&](const ScoredMember& member) {
+  const uint64_t next = set->Scan(scan.position(), scan.count(), [&](const ScoredMember& member) {
     if (!scan.Wants(member.member)) return;
     members.Bulk(member.member);
     if (scan.values()) members.Double(member.score);
     total += scan.values() ? 2 : 1;
   });
-  ElementScan::Reply(call, next, total, found);
+  scan.Reply(call, next, total, found);
 }
 
 }  // namespace skein::node

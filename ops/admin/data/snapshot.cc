@@ -59,8 +59,8 @@ class Transfer final : public ReadOnlyFile {
 // Writes the definitions of a transfer, and its keys in some slots, in the RDB version of the transfer.
 class SlotFilter final : public storage::RdbVisitor {
  public:
-  SlotFilter(const Transfer* transfer, const Slots& slots, bool short_backlen, FileWriter* file)
-      : transfer_(transfer), short_backlen_(short_backlen), file_(file) {
+  SlotFilter(const Transfer* transfer, const Slots& slots, storage::Backlen backlen, FileWriter* file)
+      : transfer_(transfer), backlen_(backlen), file_(file) {
     result_.slots = slots;
   }
 
@@ -108,9 +108,9 @@ class SlotFilter final : public storage::RdbVisitor {
   storage::RdbEncoder& Encoder() {
     if (encoder_) return *encoder_;
     const std::string& head = transfer_->head();
-    encoder_.emplace(storage::RdbEncoderOptions{.valkey = head.starts_with(storage::rdb::kValkeyMagic),
-                                                .short_backlen = short_backlen_},
-                     &buffer_);
+    encoder_.emplace(
+        storage::RdbEncoderOptions{.valkey = head.starts_with(storage::rdb::kValkeyMagic), .backlen = backlen_},
+        &buffer_);
     encoder_->set_drain([this] { return Drain(); });
     encoder_->Begin(/*timed_fields=*/head >= fmt::format("REDIS{:04}", storage::kRdbVersionOfTimedFields));
     return *encoder_;
@@ -124,7 +124,7 @@ class SlotFilter final : public storage::RdbVisitor {
   }
 
   const Transfer* const transfer_;
-  const bool short_backlen_;
+  const storage::Backlen backlen_;
   FileWriter* const file_;
   bool copying_ = false;  // the current large value
   std::string buffer_;
@@ -186,7 +186,7 @@ absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& acces
   ASSIGN_OR_RETURN(const std::unique_ptr<FileWriter> file, writer.Create(name));
   file->Expect(header->size());
   Transfer transfer(connection.get(), header->size(), &progress);
-  SlotFilter filter(&transfer, watch.held(), config.At(1).text == "short", file.get());
+  SlotFilter filter(&transfer, watch.held(), storage::BacklenNamed(config.At(1).text), file.get());
   RETURN_IF_ERROR(storage::ReadRdb(&transfer, "the snapshot of " + node.Text(), 0, {}, &filter).status());
   ASSIGN_OR_RETURN(BackupFile saved, filter.Finish());
   saved.name = name;

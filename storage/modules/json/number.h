@@ -2,6 +2,8 @@
 #ifndef SKEIN_STORAGE_MODULES_JSON_NUMBER_H_
 #define SKEIN_STORAGE_MODULES_JSON_NUMBER_H_
 
+#include <compare>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -17,8 +19,18 @@ struct Number {
   double real = 0;
 };
 
-// Whether a canonical number is written as an integer, and has at most 64 bits. Any other counts as a double.
+// These take the text of a valid JSON number.
+bool IsWrittenAsInteger(std::string_view text);
+// Whether it is written as an integer, and has at most 64 bits.
 bool IsInteger(std::string_view text);
+// Counts those between the first and the last that is not 0.
+size_t SignificantDigits(std::string_view text);
+// Whether both have exactly the same value, however they are written.
+bool HaveSameDigits(std::string_view a, std::string_view b);
+// Whether it is what printing a double gives, in the shortest form or at some precision: 0.1 or 0.10000000000000001.
+bool IsDouble(std::string_view text);
+// Compares exact values, except that two forms of one double are equal unless both are written as integers.
+std::weak_ordering CompareNumbers(std::string_view a, std::string_view b);
 
 // Appends the shortest text that reads back as this finite value, and not as an integer: 3.0, 0.00001, 1e16.
 void AppendDouble(double value, std::string* out);

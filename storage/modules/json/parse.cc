@@ -61,15 +61,6 @@ std::string WithoutHugeIntegers(std::string_view input) {
   return out;
 }
 
-// Those of a number's mantissa, without leading and trailing zeros.
-std::string SignificantDigits(std::string_view number) {
-  std::string digits;
-  for (const char c : number.substr(0, number.find_first_of("eE"))) {
-    if (IsDigit(c) && (c != '0' || !digits.empty())) digits.push_back(c);
-  }
-  return digits.erase(digits.find_last_not_of('0') + 1);
-}
-
 bool HasDuplicateNames(dom::object object) {
   constexpr size_t kFew = 32;
   if (object.size() > kFew) {
@@ -194,7 +185,7 @@ class Canonicalizer {
     return exponent || end - at > 16 || (end[-1] == '0' && end[-2] != '.') ? RewriteNumber(at, end, number) : end;
   }
   // The token reaches at least to `end`.
-  [[gnu::noinline]] const char* RewriteNumber(const char* at, const char* end, double number) {
+  [[gnu::noinline]] const char* RewriteNumber(const char* at, const char* end, double number, bool narrowed = false) {
     while (end < limit_ && IsNumberPart(*end)) ++end;
     Omit(at, end);
     if (!std::isfinite(number)) {
@@ -203,7 +194,7 @@ class Canonicalizer {
     }
     const size_t start = out_.size();
     AppendDouble(number, &out_);
-    if (options_.exact_numbers) KeepDigits({at, end}, number, start);
+    if (options_.exact_numbers && !narrowed) KeepDigits({at, end}, number, start);
     return end;
   }
   // Replaces the double at offset `start` of the result by its token, if that says more.
@@ -211,8 +202,8 @@ class Canonicalizer {
     const std::string_view rounded = std::string_view(out_).substr(start);
     if (token == rounded) return;
     if (token.ends_with(kWidening) && std::fabs(number) >= 0x1p63) token.remove_suffix(kWidening.size());
-    const bool huge_integer = number != 0 && token.find_first_of(".eE") == std::string_view::npos;
-    if (!huge_integer && SignificantDigits(token) == SignificantDigits(rounded)) return;
+    const bool huge_integer = number != 0 && IsWrittenAsInteger(token);
+    if (!huge_integer && HaveSameDigits(token, rounded)) return;
     if (token.size() > kMaxExactNumberBytes) error_ = kTooManyDigits;
     out_.replace(start, std::string::npos, token);
   }
@@ -224,7 +215,8 @@ class Canonicalizer {
     return true;
   }
   [[gnu::noinline]] const char* NarrowFloat(const char* at, dom::element value) {
-    return RewriteNumber(at, at, ShortestIn(*options_.float_arrays, value.get_double().value_unsafe()));
+    const double number = ShortestIn(*options_.float_arrays, value.get_double().value_unsafe());
+    return RewriteNumber(at, at, number, /*narrowed=*/true);
   }
   [[gnu::flatten, gnu::noinline]] const char* PassArray(const char* at, dom::array array, size_t depth) {
     const bool narrow = options_.float_arrays && HasOnlyFloats(array);

@@ -16,7 +16,7 @@ struct ParseOptions {
   size_t max_depth = kMaxDepth;
   // The precision of arrays that contain only floating-point numbers.
   std::optional<FloatFormat> float_arrays = std::nullopt;
-  // Keeps the digits of a number that a double would change, as valkey-json does.
+  // Keeps the digits of a number that a double would change. Otherwise it is rounded, as RedisJSON does.
   bool exact_numbers = false;
 };
 

@@ -164,7 +164,7 @@ class Path::Parser {
 
   bool MakeCanonical(std::string_view json, std::string_view* canonical) {
     std::string buffer;
-    *canonical = Parse(json, &buffer).text;
+    *canonical = Parse(json, &buffer, {.exact_numbers = true}).text;
     if (canonical->data() == buffer.data()) *canonical = path_.texts_.emplace_front(std::move(buffer));
     return !canonical->empty();
   }

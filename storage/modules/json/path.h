@@ -72,6 +72,7 @@ class Path {
   // If the last step is a single name and no step is recursive, removes that step and returns the escaped name.
   std::optional<std::string_view> TakeLastName();
   const Filter& filter(size_t number) const { return filters_[number]; }
+  std::span<const Filter> filters() const { return filters_; }
 
  private:
   class Parser;

@@ -78,6 +78,19 @@ Pattern::Pattern(std::string_view source)
     : expression_(re2::StringPiece(source.data(), source.size()), PatternOptions()),
       weight_(expression_.ok() ? WeightOf(source) : 0) {}
 
+bool Pattern::invalid_in_redis() const {
+  switch (expression_.error_code()) {
+    case RE2::ErrorMissingBracket:
+    case RE2::ErrorMissingParen:
+    case RE2::ErrorUnexpectedParen:
+    case RE2::ErrorTrailingBackslash:
+    case RE2::ErrorRepeatArgument:
+      return true;
+    default:
+      return expression_.error_arg() == "(?=" || expression_.error_arg() == "(?!";
+  }
+}
+
 size_t Pattern::compile_work() const {
   return 100 + 8 * (expression_.pattern().size() + std::max(expression_.ProgramSize(), 0));
 }
@@ -86,8 +99,6 @@ size_t Pattern::SearchWork(size_t bytes) const {
   return 1 + bytes * std::max(weight_, kLiteralWeight) / kWeightPerUnit;
 }
 
-bool Pattern::Search(std::string_view text) const {
-  return expression_.ok() && RE2::PartialMatch({text.data(), text.size()}, expression_);
-}
+bool Pattern::Search(std::string_view text) const { return RE2::PartialMatch({text.data(), text.size()}, expression_); }
 
 }  // namespace skein::storage::json

@@ -5,6 +5,7 @@
 #include <re2/re2.h>
 
 #include <cstddef>
+#include <string>
 #include <string_view>
 
 namespace skein::storage::json {
@@ -14,13 +15,19 @@ namespace skein::storage::json {
 class Pattern {
  public:
   static constexpr size_t kMaxBytes = 4096;
+  static constexpr std::string_view kTooLarge = "the regular expression in the JSON path is too large";
+  static constexpr std::string_view kInvalid = "the regular expression in the JSON path is invalid";
 
   explicit Pattern(std::string_view source);
 
   bool too_large() const { return expression_.error_code() == RE2::ErrorPatternTooLarge; }
+  bool valid() const { return expression_.ok(); }
+  const std::string& error() const { return expression_.error(); }
+  // Whether Redis is certain to find it invalid too. Its syntax has features that RE2 lacks.
+  bool invalid_in_redis() const;
   size_t compile_work() const;
   size_t SearchWork(size_t bytes) const;
-  // An invalid pattern matches nothing, as in Redis.
+  // The pattern is valid.
   bool Search(std::string_view text) const;
 
  private:

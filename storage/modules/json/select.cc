@@ -33,7 +33,8 @@ std::optional<Value> ChildOf(const Value& value, const Selector& selector, uint3
   return value.At(*position);
 }
 
-std::partial_ordering OrderOfNumbers(const Value& left, const Value& right) {
+// The other servers treat every number beyond 64 bits as a double.
+std::partial_ordering OrderOfRoundedNumbers(const Value& left, const Value& right) {
   const Number a = left.number(), b = right.number();
   if (a.integer && b.integer) return *a.integer <=> *b.integer;
   if (a.real != b.real || !left.is_integer() || !right.is_integer()) return a.real <=> b.real;
@@ -41,9 +42,12 @@ std::partial_ordering OrderOfNumbers(const Value& left, const Value& right) {
   return std::pair(left.text_size(), left.text()) <=> std::pair(right.text_size(), right.text());
 }
 
-std::partial_ordering OrderOf(const Value& left, const Value& right) {
+std::partial_ordering OrderOf(const Value& left, const Value& right, Semantics semantics) {
   if (left.type() != right.type() || left.is_container()) return std::partial_ordering::unordered;
-  if (left.type() == Type::kNumber) return OrderOfNumbers(left, right);
+  if (left.type() == Type::kNumber) {
+    if (semantics != Semantics::kSkein) return OrderOfRoundedNumbers(left, right);
+    return CompareNumbers(left.text(), right.text());
+  }
   if (left.type() != Type::kString) return left.text() <=> right.text();
   std::string left_buffer, right_buffer;
   return left.string(&left_buffer) <=> right.string(&right_buffer);
@@ -74,8 +78,8 @@ bool HasInnerIndexUnion(std::span<const Selector> steps) {
 
 class Evaluator {
  public:
-  Evaluator(const Path& path, const Value& root, WorkBudget* budget, bool valkey = false)
-      : path_(path), root_(root), budget_(*budget), valkey_(valkey) {}
+  Evaluator(const Path& path, const Value& root, WorkBudget* budget, Semantics semantics)
+      : path_(path), root_(root), budget_(*budget), semantics_(semantics), valkey_(semantics == Semantics::kValkey) {}
 
   std::string_view Run(MatchVisitor visit) {
     Walk(path_.selectors(), root_, [&](const Value& value) {
@@ -263,6 +267,8 @@ class Evaluator {
     if (filter.kind == Filter::Kind::kNot) return !holds(filter.terms.front());
     const bool any = AnyOf(filter.left, current, [&](const Value& left) {
       return filter.kind == Filter::Kind::kExists || AnyOf(filter.right, current, [&](const Value& right) {
+               if (filter.kind == Filter::Kind::kMatches)
+                 return MatchesPattern(left.Measured(), right.Measured(), !filter.right.literal.empty());
                return Compare(filter.kind, left.Measured(), right.Measured());
              });
     });
@@ -272,20 +278,27 @@ class Evaluator {
   // Treats kNotEqual as kEqual.
   bool Compare(Filter::Kind kind, const Value& left, const Value& right) {
     if (!Spend(1) || left.type() != right.type()) return false;
-    if (kind == Filter::Kind::kMatches) return left.type() == Type::kString && MatchesPattern(left, right);
     const bool equality = kind == Filter::Kind::kEqual || kind == Filter::Kind::kNotEqual;
     if (left.is_container())
       return equality && Spend(std::min(left.text_size(), right.text_size())) && left.Equals(right);
     if (!Spend((left.text_size() + right.text_size()) / kBytesPerUnit)) return false;
-    const std::partial_ordering order = OrderOf(left, right);
+    const std::partial_ordering order = OrderOf(left, right, semantics_);
     if (std::is_eq(order)) return kind != Filter::Kind::kLess && kind != Filter::Kind::kGreater;
     if (std::is_lt(order)) return kind == Filter::Kind::kLess || kind == Filter::Kind::kLessOrEqual;
     return kind == Filter::Kind::kGreater || kind == Filter::Kind::kGreaterOrEqual;
   }
 
-  bool MatchesPattern(const Value& subject, const Value& pattern) {
-    constexpr std::string_view kTooComplex = "the regular expression in the JSON path is too large";
-    if (pattern.size() > Pattern::kMaxBytes) return Fail(kTooComplex);
+  // An invalid pattern matches nothing where Redis has said so. The same holds for a literal that has not been through
+  // CheckFilters, which is part of a stored index definition.
+  bool RejectPattern(bool literal, bool invalid_in_redis) {
+    const bool tolerated = semantics_ == Semantics::kSkein ? literal : invalid_in_redis;
+    return tolerated ? false : Fail(Pattern::kInvalid);
+  }
+
+  bool MatchesPattern(const Value& subject, const Value& pattern, bool literal) {
+    if (!Spend(1) || subject.type() != Type::kString) return false;
+    if (pattern.type() != Type::kString) return RejectPattern(literal, /*invalid_in_redis=*/true);
+    if (pattern.size() > Pattern::kMaxBytes) return Fail(Pattern::kTooLarge);
     std::string buffer;
     const std::string_view source = pattern.string(&buffer);
     auto compiled = patterns_.find(source);
@@ -294,7 +307,8 @@ class Evaluator {
       compiled = patterns_.try_emplace(std::string(source), source).first;
       if (!Spend(compiled->second.compile_work())) return false;
     }
-    if (compiled->second.too_large()) return Fail(kTooComplex);
+    if (compiled->second.too_large()) return Fail(Pattern::kTooLarge);
+    if (!compiled->second.valid()) return RejectPattern(literal, compiled->second.invalid_in_redis());
     const std::string_view text = subject.string(&buffer);
     const size_t work = compiled->second.SearchWork(text.size());
     // The time limit cannot interrupt a search. One of at most a unit per byte is fast at any length.
@@ -305,6 +319,7 @@ class Evaluator {
   const Path& path_;
   const Value& root_;
   WorkBudget& budget_;
+  const Semantics semantics_;
   const bool valkey_;
   Location location_;
   std::map<const Operand*, Values> root_operands_;
@@ -330,25 +345,28 @@ bool MayRepeat(const Path& path) {
          std::count_if(steps.begin(), steps.end(), [](const Selector& step) { return step.recursive; }) > 1;
 }
 
-std::string_view SelectEach(const Path& path, const Value& root, WorkBudget* budget, MatchVisitor visit) {
-  return Evaluator(path, root, budget).Run(visit);
+std::string_view SelectEach(const Path& path, const Value& root, WorkBudget* budget, MatchVisitor visit,
+                            Semantics semantics) {
+  return Evaluator(path, root, budget, semantics).Run(visit);
 }
 
 std::string_view SelectAsValkey(const Path& path, const Value& root, Matches* matches) {
   if (HasInnerIndexUnion(path.selectors())) return kUnlikeValkey;
   WorkBudget budget = WorkBudget::Unlimited();
-  return Evaluator(path, root, &budget, /*valkey=*/true).Run([matches](const Match& match) {
+  return Evaluator(path, root, &budget, Semantics::kValkey).Run([matches](const Match& match) {
     matches->push_back(match);
     return true;
   });
 }
 
-std::string_view Select(const Path& path, const Value& root, WorkBudget* budget, Matches* matches) {
+std::string_view Select(const Path& path, const Value& root, WorkBudget* budget, Matches* matches,
+                        Semantics semantics) {
   if (!path.is_static()) {
-    return SelectEach(path, root, budget, [matches](const Match& match) {
+    const auto keep = [matches](const Match& match) {
       matches->push_back(match);
       return true;
-    });
+    };
+    return SelectEach(path, root, budget, keep, semantics);
   }
   if (!Descend(path.selectors(), &matches->emplace_back(root))) matches->pop_back();
   return {};

@@ -24,11 +24,16 @@ struct Match {
 };
 using Matches = absl::InlinedVector<Match, 1>;
 
+// Whose filters to follow. A replayed command must select what it has selected at its source.
+enum class Semantics : uint8_t { kSkein, kRedis, kValkey };
+
 // Appends the matches of a valid path. Returns a static error message, or nothing.
-[[nodiscard]] std::string_view Select(const Path& path, const Value& root, WorkBudget* budget, Matches* matches);
+[[nodiscard]] std::string_view Select(const Path& path, const Value& root, WorkBudget* budget, Matches* matches,
+                                      Semantics semantics = Semantics::kSkein);
 // The same without storing them. `visit` returns whether to continue.
 using MatchVisitor = absl::FunctionRef<bool(const Match&)>;
-[[nodiscard]] std::string_view SelectEach(const Path& path, const Value& root, WorkBudget* budget, MatchVisitor visit);
+[[nodiscard]] std::string_view SelectEach(const Path& path, const Value& root, WorkBudget* budget, MatchVisitor visit,
+                                          Semantics semantics = Semantics::kSkein);
 inline constexpr std::string_view kUnlikeValkey = "the path may select other values in Valkey";
 // Select with the filters of valkey-json and no work limit, for replaying its commands. Fails with kUnlikeValkey
 // where its matches are not known for certain.

@@ -68,12 +68,12 @@ void WriteSequence(const Link& link, bool omit_last_comma, absl::FunctionRef<voi
   }
 }
 
-// Different texts can be one double if they are zeros, or if one has kept more digits than a double has.
-bool AreEqualDoubles(std::string_view a, std::string_view b) {
+// Different texts can be one number if they are zeros, or if one has kept more digits than a double has.
+bool AreEqualNumbers(std::string_view a, std::string_view b) {
   constexpr size_t kDigitsOfDouble = 15;
   if (std::max(a.size(), b.size()) <= kDigitsOfDouble)
     return (a == "0.0" && b == "-0.0") || (a == "-0.0" && b == "0.0");
-  return !IsInteger(a) && !IsInteger(b) && Number::Of(a).real == Number::Of(b).real;
+  return !IsInteger(a) && !IsInteger(b) && std::is_eq(CompareNumbers(a, b));
 }
 
 }  // namespace
@@ -189,7 +189,7 @@ bool Value::Equals(const Value& other) const {
   if (!is_large() && !other.is_large()) {
     const std::string_view mine = text(), theirs = other.text();
     if (mine == theirs) return true;
-    if (type() == Type::kNumber) return AreEqualDoubles(mine, theirs);
+    if (type() == Type::kNumber) return AreEqualNumbers(mine, theirs);
     if (!is_container()) return false;
   }
   if (size() != other.size()) return false;

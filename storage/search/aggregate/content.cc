@@ -4,6 +4,7 @@
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/module_entry.h"
 #include "storage/modules/json/document.h"
+#include "storage/modules/json/filter_check.h"
 #include "storage/modules/json/select.h"
 #include "storage/search/text/values.h"
 
@@ -94,9 +95,9 @@ absl::StatusOr<ContentField> ContentField::Resolve(const Definition& definition,
   if (source.size() > kMaxNameBytes)
     return absl::InvalidArgumentError(fmt::format("A JSON path may have at most {} bytes", kMaxNameBytes));
   const auto parsed = std::make_shared<PathWithText>(source);
-  if (!parsed->path.error().empty())
-    return absl::InvalidArgumentError(
-        fmt::format("Invalid JSON path `{}`: {}", ExcerptForError(source), parsed->path.error()));
+  const std::string error = parsed->path.error().empty() ? json::CheckFilters(parsed->path) : parsed->path.error();
+  if (!error.empty())
+    return absl::InvalidArgumentError(fmt::format("Invalid JSON path `{}`: {}", ExcerptForError(source), error));
   return ContentField{parsed->text, {parsed, &parsed->path}};
 }
 

@@ -4,6 +4,7 @@ test_module_types.py covers what JSON has in common with other types.
 """
 
 import json
+import os
 import random
 import runpy
 import shlex
@@ -17,10 +18,11 @@ import redis
 
 import resp
 from conftest import skein_only
-from support import harness
+from support import clusters, harness
 from support.memory_use import peak
 from support.replicas import caught_up, follow, replication
 from support.scripted_primary import full_sync, scripted_link
+from support.shared_state import SHARED
 from support.sync_stream import ask, read_bulk, read_change
 from support.waits import await_that
 
@@ -30,6 +32,10 @@ record = types.SimpleNamespace(**runpy.run_path(str(harness.ROOT / "tests" / "co
 pytestmark = skein_only
 RECORDINGS = harness.ROOT / "tests" / "compat" / "modules"
 MakeNode = Callable[..., harness.Node]
+# Recorded replies that are wrong, with Skein's reply and the reason.
+KNOWN_DIFFERENCES = {r"$21\r\n1.8446744073709552e19\r\n": (r"$20\r\n18446744073709551616\r\n", "Redis rounds 2^64")}
+LONG_NUMBERS = [b"123456789012345678901", b"-9223372036854775809", b"18446744073709551615", b"1" + b"0" * 100,
+                b"0.1234567890123456789012", b"9007199254740993.0", b"1e-400"]
 
 
 def text(value: Any) -> bytes:
@@ -72,6 +78,7 @@ def test_recorded_replies(client: resp.Client, name: str) -> None:
         elif line.startswith("> "):
             client.send(*record.split_words(line[2:]))
             reply = record.escape(client.raw_reply())
+            expected = KNOWN_DIFFERENCES.get(expected, [expected])[0]
             if reply != expected and not (name == "json-errors" and reply[0] == expected[0] == "-"):
                 differences.append("%d: %s\n  got  %s\n  want %s" % (number, line, reply, expected))
     assert not differences, "\n".join(differences[:20])
@@ -156,7 +163,7 @@ def test_paths(client: resp.Client) -> None:
         r"""$["q\"'\\\n"]""": [1], r"""$['q"\'\\\u000a']""": [1], "$['']": [2], "$id": 3, "$.$id": [3],
         "$.r.[ 1 , 0 ].n": [2, 1], "$.r[?@.n==2].s": ["b c"], "$.r[?(!@.t)].n": [1], "$.r[?(@.t[*] == $.o)].n": [2],
         r"$.r[?(@.s =~ '\d$')].n": [1], r"$.r[?(@.s =~ '\\d$')].n": [1], r"$.r[?(@.s =~ '\bc')].n": [2],
-        "$.r[?(@.s =~ $.r[0].s)].n": [1], "$.r[?(@.s =~ '(')]": [], "$.r[4294967296]": [],
+        "$.r[?(@.s =~ $.r[0].s)].n": [1], "$.r[4294967296]": [],
         "$.r[-99999999999999999999:99999999999999999999:99999999999999999999].n": [1],
     }.items():
         assert json.loads(client.call("JSON.GET", "k", path)) == expected, path
@@ -283,6 +290,107 @@ def test_filters_compare_unsigned_integers_exactly(client: resp.Client) -> None:
     for position, number in enumerate(ids):
         assert client.call("JSON.GET", "k", "$[?(@==%d)]" % number) == text([number])
         assert client.call("JSON.GET", "k", "$[?(@<%d)]" % number) == text(ids[:position])
+
+
+@pytest.mark.core
+def test_numbers_keep_their_digits(make_node: MakeNode) -> None:
+    server, copy = make_node(cluster_enabled="no", appendonly="yes").start(), make_node(cluster_enabled="no").start()
+    follow(copy, server)
+    array = b"[%s]" % b",".join(LONG_NUMBERS)
+    server.call("JSON.SET", "k", "$", b'{"set":%s,"appended":[],"inserted":[]}' % array)
+    server.call("JSON.ARRAPPEND", "k", "$.appended", *LONG_NUMBERS)
+    server.call("JSON.ARRINSERT", "k", "$.inserted", 0, *LONG_NUMBERS)
+    server.call("JSON.MERGE", "k", "$", b'{"merged":%s}' % array)
+    server.call("JSON.MSET", "k", "$.mset", array)
+    server.call("RESTORE", "restored", 0, server.call("DUMP", "k"))
+    caught_up(server, copy)
+    copy.call("SAVE")
+    expected = [b"[%s]" % b",".join([array] * 5)] * 2
+    for member in (server, copy):
+        assert member.call("JSON.MGET", "k", "restored", "$.*") == expected
+        member.kill()
+        assert member.start().call("JSON.MGET", "k", "restored", "$.*") == expected
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only upgrade")
+def test_a_replica_of_the_previous_release_keeps_the_digits(make_node: MakeNode) -> None:
+    server = make_node(cluster_enabled="no").start()
+    old = make_node(cluster_enabled="no", binary=os.environ["SKEIN_PREVIOUS_NODE"]).start()
+    server.call("JSON.SET", "k", "$", b"[%s]" % b",".join(LONG_NUMBERS))
+    follow(old, server)
+    server.call("JSON.ARRAPPEND", "k", "$", *LONG_NUMBERS)
+    server.call("JSON.NUMINCRBY", "k", "$[0]", 1)
+    caught_up(server, old)
+    assert old.call("JSON.GET", "k") == server.call("JSON.GET", "k")
+
+
+def test_long_numbers_in_replies_and_comparisons(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", b"[%s]" % b",".join(LONG_NUMBERS))
+    assert client.call("JSON.RESP", "k")[1:] == LONG_NUMBERS
+    for position, number in enumerate(LONG_NUMBERS):
+        assert client.call("JSON.GET", "k", b"$[?(@==%s)]" % number) == b"[%s]" % number
+        assert client.call("JSON.ARRINDEX", "k", ".", number) == position
+    for neighbor in (b"123456789012345678902", b"0.1234567890123456789013", b"9007199254740992.0", b"0.0"):
+        assert client.call("JSON.DEL", "k", b"$[?(@==%s)]" % neighbor) == 0
+        assert client.call("JSON.ARRINDEX", "k", ".", neighbor) == -1
+    assert client.call("EVAL", "redis.setresp(3) return redis.call('JSON.RESP', KEYS[1], '[0]').big_number", 1,
+                       "k") == LONG_NUMBERS[0]
+    client.call("HELLO", 3)
+    client.send("JSON.RESP", "k", "$[0,4]")
+    assert client.raw_reply() == b"*2\r\n(%s\r\n,%s\r\n" % (LONG_NUMBERS[0], LONG_NUMBERS[4])
+    assert client.call("JSON.NUMINCRBY", "k", "$[0]", 1) == [123456789012345678902]
+    assert client.call("JSON.CLEAR", "k", "$[*]") == len(LONG_NUMBERS)
+
+
+def test_arithmetic_and_writes_refuse_what_they_would_round(client: resp.Client) -> None:
+    document = b"[1,123456789012345678901,0.1234567890123456789012]"
+    client.call("JSON.SET", "k", "$", document)
+    for command, error in [("NUMINCRBY k $[*] 1", "lose digits"), ("NUMMULTBY k $[:2] 1.0", "lose digits"),
+                           ("NUMINCRBY k $[0] 0.1234567890123456789012", "lose digits"),
+                           ("NUMMULTBY k $[:2] 123456789012345678901", "overflow"),
+                           ("SET k $[0] " + "9" * 400, "out of range"), ("SET k $[0] 0." + "3" * 1000, "1000 char")]:
+        with pytest.raises(resp.Error, match=error):
+            client.call(*("JSON." + command).split())
+        assert client.call("JSON.GET", "k") == document
+
+
+def test_a_double_with_extra_digits_is_still_that_double(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", "[%.17g,0.1,%.25f]" % (0.1, 0.1))
+    assert client.call("JSON.ARRINDEX", "k", ".", "%.17g" % 0.1, 1) == 1
+    assert client.call("JSON.NUMMULTBY", "k", "$[?(@==0.1)]", 2) == b"[0.2,0.2,0.2]"
+    client.call("JSON.SET", "k", "$", "[0.12345678901234567890123]", "FPHA", "FP32")
+    assert client.call("JSON.GET", "k") == b"[0.12345679]"
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("condition, error", [
+    ('!(@.name =~ "(keep")', "invalid: missing \\)"), ('@.none =~ "(?!keep)"', "invalid"),
+    ("!(@.name =~ 5)", "must be a string"), ("!(@.name =~ $[0].pattern)", "invalid"),
+    ("!(@.name =~ $[0].n)", "invalid"), ("false", "only a literal"), ("@.n == 2 || 3", "only a literal"),
+])
+def test_a_mistake_in_a_filter_is_an_error(client: resp.Client, condition: str, error: str) -> None:
+    document, path = text([{"name": "keep", "pattern": "[", "n": 1}, {"name": "drop"}]), "$[?(%s)]" % condition
+    client.call("JSON.SET", "k", "$", document)
+    for command in ["DEL", "FORGET", "CLEAR", "SET 1", "MSET 1", "MERGE {}", "NUMINCRBY 1", "TOGGLE", 'STRAPPEND "x"',
+                    "ARRAPPEND 1", "ARRINSERT 0 1", "ARRPOP", "ARRTRIM 0 0", "GET", "GET $", "RESP", "TYPE", "OBJKEYS",
+                    "STRLEN", "ARRINDEX 1", *["MGET"] * ("$" not in condition)]:
+        name, *rest = command.split()
+        with pytest.raises(resp.Error, match=error):
+            client.call("JSON." + name, "k", path, *rest)
+    assert client.call("JSON.GET", "k") == document
+
+
+@pytest.mark.parametrize("sharded", [False, True])
+def test_search_refuses_an_invalid_pattern(make_node: MakeNode, sharded: bool) -> None:
+    server = clusters.form([make_node(**SHARED)])[0] if sharded else make_node(cluster_enabled="no").start()
+    path = '$.a[?(!(@=~"("))]'
+    await_that(lambda: server.call("FT.CREATE", "i", "ON", "JSON", "SCHEMA", '$.a[?(@=~"x")]', "AS", "a", "TAG"))
+    for command in ["CREATE j ON JSON SCHEMA %s AS b TAG", "ALTER i SCHEMA ADD %s AS b TAG", "SEARCH i * RETURN 1 %s",
+                    "AGGREGATE i * LOAD 1 %s"]:
+        with pytest.raises(resp.Error, match="regular expression in the JSON path is invalid"):
+            server.call(*("FT." + command % path).split())
+    assert server.call("FT._LIST") == [b"i"]
 
 
 def test_formatting_repeated_matches_counts_as_work(client: resp.Client) -> None:

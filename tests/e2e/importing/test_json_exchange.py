@@ -103,12 +103,26 @@ def test_imported_numbers_keep_their_digits(make_node: MakeNode) -> None:
         assert copy.call("JSON.GET", "edited", "exact") == EXACT
 
 
-def test_commands_treat_a_kept_number_as_a_double(make_node: MakeNode) -> None:
-    node = with_file(make_node, "dump.rdb", rdb({b"k": EXACT})).start()
-    assert node.call("JSON.TYPE", "k", "$[*]") == [b"number"] * 5
-    assert node.call("JSON.GET", "k", "$[?(@==123456789012345678901)]") == b"[123456789012345678901]"
-    assert node.call("JSON.ARRINDEX", "k", ".", "3.141592653589793") == 3
-    assert node.call("JSON.NUMINCRBY", "k", "[0]", 1) == b"1.2345678901234568e20"
+def test_commands_of_redis_are_replayed_with_its_rounding_and_its_filters(make_node: MakeNode) -> None:
+    commands: list[Command] = [
+        ["JSON.SET", "n", "$", "[123456789012345678901,9007199254740993,7]"], ["JSON.NUMINCRBY", "n", "$[1]", "1.0"],
+        ["JSON.DEL", "n", "$[?(@==123456789012345678902)]"], ["JSON.ARRAPPEND", "n", "$", "18446744073709551616"],
+        ["JSON.SET", "s", "$", '["a",1]'], ["JSON.DEL", "s", '$[?(@=~"(a")]'], ["JSON.SET", "s", "$[?(!(@=~5))]", 2]]
+    for node in replayed(make_node, {}, commands, valkey=False):
+        assert node.call("JSON.MGET", "n", "s", ".") == [b"[9007199254740992.0,7,1.8446744073709552e19]", b"[2,2]"]
+
+
+def test_a_replayed_pattern_that_only_redis_may_understand_makes_its_key_unsupported(make_node: MakeNode) -> None:
+    for node in replayed(make_node, {b"k": b'["ab","c"]'}, [["JSON.DEL", "k", '$[?(@=~"(?x) a b")]']], valkey=False,
+                         skip_unsupported_keys="yes"):
+        assert node.call("EXISTS", "k") == 0 and "regular expression" in node.log_text()
+
+
+def test_a_stored_index_with_an_invalid_pattern_opens(make_node: MakeNode) -> None:
+    create = ["FT.CREATE", "i", "ON", "JSON", "SCHEMA", '$[?(!(@=~"("))]', "AS", "a", "TAG"]
+    node = with_file(make_node, "appendonly.aof", encoded([create, ["JSON.SET", "k", "$", '["x"]']])).start()
+    node.terminate()
+    assert node.start().call("FT.SEARCH", "i", "@a:{x}", "NOCONTENT") == [1, b"k"]
 
 
 def test_an_aof_of_unknown_origin_names_rounded_keys_and_accepts_valkeys_commands(make_node: MakeNode) -> None:

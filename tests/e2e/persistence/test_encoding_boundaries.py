@@ -3,12 +3,14 @@
 HUGE_ELEMENTS=1 adds the listpack boundary at 256 MiB.
 """
 
+import contextlib
 import hashlib
 import marshal
 import os
 import pathlib
 import random
 import shutil
+import socket
 from collections.abc import Iterator
 from typing import Any
 
@@ -196,12 +198,67 @@ def test_migrate_backup_and_export(make_node: MakeNode, tmp_path: pathlib.Path, 
     assert_loads(target, tmp_path / "backup" / "part-1.rdb", expected)
     node.terminate()
     harness.run([runbooks.AOF, "export", str(node.folder), "--rdb", str(tmp_path / "export.rdb"),
-                 *([] if peer == "redis-7.0" else ["--short-backlen"])])
+                 "--long-backlen" if peer == "redis-7.0" else "--short-backlen"])
     assert_loads(target, tmp_path / "export.rdb", expected)
 
 
+@pytest.mark.core
+@each_peer
+@pytest.mark.parametrize("dialect", ["redis", "valkey"])
+@pytest.mark.parametrize("pair", [("body", "x" * 16378), ("x" * 2097146, "body")], ids=["value", "field"])
+def test_by_default_a_server_reads_an_ambiguous_stream_or_refuses_it(
+        make_node: MakeNode, tmp_path: pathlib.Path, peer: str, dialect: str, pair: tuple[str, str]) -> None:
+    node, target = start_replica(make_node, appendonly="yes", rdb_dialect=dialect), start_primary(make_node, peer)
+    for number, words in enumerate([("a", "first"), pair, ("a", "last")], 1):
+        node.call("XADD", "stream:s", number, *words)
+    expected, reads = digests(node), peer == "redis-8.8"
+    for transfer in (lambda: target.call("RESTORE", "stream:s", 0, node.call("DUMP", "stream:s")),
+                     lambda: node.call("MIGRATE", "127.0.0.1", target.port, "stream:s", 0, 60000, *["COPY"] * reads)):
+        with contextlib.nullcontext() if reads else pytest.raises(resp.Error, match="payload version"):
+            transfer()
+        assert (digests(node), digests(target)) == (expected, expected if reads else {})
+        target.call("FLUSHALL")
+
+    node.call("SAVE")
+    admin("backup", at(node), tmp_path / "backup")
+    node.terminate()
+    harness.run([runbooks.AOF, "export", str(node.folder), "--rdb", str(tmp_path / "export.rdb")])
+    for file in (node.folder / "dump.rdb", tmp_path / "backup" / "part-1.rdb", tmp_path / "export.rdb"):
+        if reads:
+            assert_loads(target, file, expected)
+            continue
+        target.kill()
+        shutil.copy(file, target.folder / "dump.rdb")
+        assert target.launch().process.wait(TIMEOUT) == 1 and "BUG REPORT" not in target.log_text()
+
+
+def test_skein_reads_an_ambiguous_stream_in_a_file_for_valkey(make_node: MakeNode) -> None:
+    node = start_replica(make_node, rdb_dialect="valkey")
+    add_ambiguous_entries(node)
+    node.call("HSETEX", "timed:h", "PXAT", FAR_FUTURE_MS, "FIELDS", 1, "f", "v")
+    assert_transfers(node, start_replica(make_node, appendonly="no"))
+
+
+def test_a_redis_8_whose_version_is_in_doubt_gets_no_ambiguous_stream(make_node: MakeNode) -> None:
+    """An interrupted transfer looks like the refusal of an older release."""
+    node = start_replica(make_node)
+    add_ambiguous_entries(node)
+
+    def interrupted_sync() -> bytes:
+        handshake = resp.encode("REPLCONF", "listening-port", 1, "capa", "rdb-channel-repl")
+        with socket.create_connection(("127.0.0.1", node.port), TIMEOUT) as link, link.makefile("rb") as stream:
+            link.sendall(handshake + resp.encode("PSYNC", "?", -1))
+            line = next(line for line in stream if line[:1] in b"$-")
+            return stream.read(9) if line.startswith(b"$") else line
+
+    heads: set[bytes] = set()
+    await_that(lambda: b"rdb-listpack-backlen long" in (reply := interrupted_sync()) or heads.add(reply))
+    assert b"REDIS0013" not in heads
+    node.call("CONFIG", "SET", "rdb-listpack-backlen", "long")
+    await_that(lambda: interrupted_sync() == b"REDIS0013")
+
+
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_2
 @pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only upgrade")
 def test_the_previous_release_reads_the_default_form(make_node: MakeNode) -> None:
     node = start_replica(make_node)

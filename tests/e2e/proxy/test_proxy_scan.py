@@ -39,6 +39,27 @@ def test_cursors_fit_a_double_on_both_ports(make_node: proxies.MakeNode) -> None
 
 
 @pytest.mark.slow
+@pytest.mark.core
+def test_element_scans_miss_nothing_after_a_failover_and_a_migration(make_node: proxies.MakeNode) -> None:
+    nodes = proxies.form(make_node, replica_of=[0])
+    with proxies.connect(nodes[2]) as client:
+        client.call("HSET", "{b}hash", *PAIRS)
+        client.call("SADD", "{b}set", *KEYS)
+        client.call("ZADD", "{b}sorted", *reversed(PAIRS))
+
+        def migrate() -> None:
+            nodes[3].call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", nodes[1].node_id())
+            await_that(lambda: nodes[3].call("CLUSTER", "COUNTKEYSINSLOT", SLOT) == 0)
+
+        commands = [("HSCAN", "{b}hash"), ("SSCAN", "{b}set"), ("ZSCAN", "{b}sorted")]
+        for change_owner in (lambda: proxies.fail_over(nodes[3], nodes), migrate):
+            pages = [client.call(*command, 0, "COUNT", len(KEYS) // 2) for command in commands]
+            change_owner()
+            for command, (cursor, page) in zip(commands, pages):
+                assert scan_to_end(client, *command, cursor=int(cursor)).union(page) >= KEYS
+
+
+@pytest.mark.slow
 def test_a_cursor_of_another_process_repeats_its_slot(make_node: proxies.MakeNode) -> None:
     nodes = proxies.form(make_node, replica_of=[0])
     with proxies.connect(nodes[2]) as client:
@@ -48,9 +69,6 @@ def test_a_cursor_of_another_process_repeats_its_slot(make_node: proxies.MakeNod
             cursor = int(client.call("SCAN", 0, "COUNT", len(KEYS) // 2)[0])
             assert cursor % 16384 == SLOT and scan_to_end(client, "SCAN", cursor=cursor) < KEYS
             return cursor
-
-        # Release 0.4.0 has its fingerprint from bit 48 on.
-        assert scan_to_end(client, "SCAN", cursor=0x1234 << 48 | halfway() % 2 ** 34) == KEYS
 
         before = halfway()
         proxies.fail_over(nodes[3], nodes)
