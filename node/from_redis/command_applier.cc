@@ -120,10 +120,12 @@ absl::Status CommandApplier::Run(const Argv& argv) {
       return db.status();
     }
     case StreamCommand::kPublish:
-      host_->state().outbox->Publish(ListedMessage::Kind::kChannel, argv[1], argv[2], /*for_peers=*/false);
+      host_->state().outbox->Publish(ListedMessage::Kind::kChannel, argv[1], argv[2], /*for_peers=*/false,
+                                     /*for_replicas=*/true);
       break;
     case StreamCommand::kShardPublish:
-      host_->state().outbox->Publish(ListedMessage::Kind::kShardChannel, argv[1], argv[2], /*for_peers=*/false);
+      host_->state().outbox->Publish(ListedMessage::Kind::kShardChannel, argv[1], argv[2], /*for_peers=*/false,
+                                     /*for_replicas=*/true);
       break;
     case StreamCommand::kGetAck:
       ack_requested_ = true;

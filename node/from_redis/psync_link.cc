@@ -30,7 +30,8 @@ FlowStatus& PsyncLink::status() const { return *loop().copy().flow_status(0); }
 
 // ---- Life cycle
 
-void PsyncLink::Attach(std::unique_ptr<FlowChannel> channel, Callbacks callbacks) {
+void PsyncLink::Attach(std::unique_ptr<FlowChannel> channel, const Upstream& primary, Callbacks callbacks) {
+  primary_name_ = primary.name();
   callbacks_ = std::move(callbacks);
   socket_ = std::make_unique<PrimarySocket>(&loop(), std::move(channel));
   step_ = Step::kReplconfReplies;
@@ -153,6 +154,7 @@ bool PsyncLink::Pump() {
 
 bool PsyncLink::Process() {
   while (step_ != Step::kDetached && step_ < Step::kRdb) {
+    if (step_ == Step::kFacts && !ReadFacts()) break;
     std::string_view rest = socket_->input();
     const absl::StatusOr<std::optional<std::string_view>> line = TakePsyncLine(&rest);
     socket_->Consume(socket_->input().size() - rest.size());
@@ -175,17 +177,67 @@ void PsyncLink::OnLine(std::string_view line) {
   // The primary refuses PSYNC while it has replies to send.
   if (--replies_left_ != 0) return;
   valkey_ = line == "+OK";
+  step_ = Step::kFacts;
+  announced_ = {};
+  socket_->Send(FactsRequest());
+}
+
+bool PsyncLink::ReadFacts() {
+  std::string_view rest = socket_->input();
+  absl::StatusOr<std::optional<PrimaryFacts>> facts = TakeFacts(&rest);
+  if (!facts.ok()) Fail(facts.status());
+  if (!facts.ok() || !facts->has_value()) return false;
+  socket_->Consume(socket_->input().size() - rest.size());
+  facts_ = **std::move(facts);
+  if (facts_.loading) {
+    Fail(absl::UnavailableError("it is loading its data"));
+    return false;
+  }
+  // If possible, the decision precedes PSYNC, which makes the primary start a snapshot.
+  if ((!facts_.run_id.empty() || loop().copy().holds_last_copy()) && !Vet()) return false;
   step_ = Step::kPsyncReply;
   socket_->Send(EncodeCommand(PsyncCommand(position_)));
+  return true;
+}
+
+DataOrigin PsyncLink::Origin() const {
+  const storage::Log* const log = host().log();
+  // A restarted primary has a new replication ID, too.
+  return {.shard_id = {},
+          .primary_id = primary_name_,
+          .run_id = facts_.run_id.empty() ? announced_.replid : facts_.run_id,
+          .history = log == nullptr ? std::vector<storage::Reign>() : log->history(),
+          .current_ms = loop().now_mono_ms()};
+}
+
+bool PsyncLink::Vet() {
+  OriginBoard& origins = loop().copy().origins();
+  const DataOrigin own = origins.Of(0), offered = Origin();
+  Replacement relation = Replacement::kUnrelated;
+  if (!announced_.replid.empty() && announced_.replid == position_.replid) {
+    relation = Replacement::kSameData;
+  } else if (own.primary_id == offered.primary_id && own.run_id != offered.run_id && !host().loading() &&
+             MayHaveLostWrites(facts_, {position_, origins.keys(), origins.refusing()})) {
+    relation = Replacement::kLastCopy;
+  }
+  const DiscardVerdict verdict = JudgeFullSync({relation, origins.has_keys(), /*shard_has_slots=*/true});
+  origins.SetRefusing(0, !verdict.allowed());
+  if (!verdict.allowed()) {
+    Fail(absl::FailedPreconditionError(std::string(verdict.refusal)));
+    return false;
+  }
+  if (verdict.keep_files && !announced_.replid.empty()) loop().copy().file_keeper().Request();
+  return true;
 }
 
 void PsyncLink::OnPsyncReply(std::string_view line) {
   const absl::StatusOr<PsyncReply> reply = ParsePsyncReply(line, position_);
   if (!reply.ok()) return Fail(reply.status());
   const std::string at = fmt::format("replication ID {}, offset {}", reply->position.replid, reply->position.offset);
+  announced_ = reply->position;
   if (reply->full) {
+    if (!Vet()) return;
     LOG(INFO) << "full synchronization with a Redis or Valkey primary: " << at;
-    announced_ = reply->position;
     step_ = Step::kRdbHead;
     status().synced_bytes.store(0);
     status().heard_ms.store(-1);  // the node is not ready
@@ -202,12 +254,7 @@ void PsyncLink::BeginFullSync(std::string_view head) {
   absl::StatusOr<RdbTransfer> transfer = BeginRdbTransfer(head);
   if (!transfer.ok()) return Fail(transfer.status());
   transfer_ = *std::move(transfer);
-  LocalCopy& copy = loop().copy();
-  const Replacement relation = announced_.replid == position_.replid ? Replacement::kSameData : Replacement::kUnrelated;
-  const DiscardVerdict verdict = JudgeFullSync({.relation = relation, .has_keys = copy.origins().has_keys()});
-  if (!verdict.allowed()) return Stop(std::string(verdict.refusal));
-  if (verdict.keep_files) copy.file_keeper().Request();
-  FullSync& sync = copy.full_sync();
+  FullSync& sync = loop().copy().full_sync();
   absl::StatusOr<std::unique_ptr<FullSync::Transfer>> reload =
       sync.Begin(loop(), {.staging = sync.StagingOf(0, /*source=*/std::nullopt, announced_.replid), .plain = true});
   if (!reload.ok()) return Fail(reload.status());
@@ -253,6 +300,7 @@ void PsyncLink::BeginCommands() {
   reader_ = CommandReader();
   commands_since_ms_ = loop().now_mono_ms();
   status().heard_ms.store(commands_since_ms_);
+  loop().copy().origins().Set(0, Origin());
   PublishInfo();
   Acknowledge();
   callbacks_.state(FlowState::kConnected);

@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "node/from_redis/command_applier.h"
 #include "node/from_redis/command_reader.h"
+#include "node/from_redis/primary_facts.h"
 #include "node/from_redis/primary_socket.h"
 #include "node/replication/host.h"
 #include "node/replication/receive/full_sync.h"
@@ -27,7 +28,7 @@ class PsyncLink final : public RedisLink {
  public:
   PsyncLink(ReplicationHost* node, CommandCheck check) : node_(node), check_(check) {}
 
-  void Attach(std::unique_ptr<FlowChannel> channel, Callbacks callbacks) override;
+  void Attach(std::unique_ptr<FlowChannel> channel, const Upstream& primary, Callbacks callbacks) override;
   void Detach() override;
   void Forget() override;
   void Leave() override;
@@ -38,7 +39,7 @@ class PsyncLink final : public RedisLink {
 
  private:
   // What the link waits for.
-  enum class Step : uint8_t { kDetached, kReplconfReplies, kPsyncReply, kRdbHead, kRdb, kLoaded, kCommands };
+  enum class Step : uint8_t { kDetached, kReplconfReplies, kFacts, kPsyncReply, kRdbHead, kRdb, kLoaded, kCommands };
 
   LoopReplication& loop() const { return node_->flows_of(0); }
   ShardHost& host() const { return node_->shards().at(0); }
@@ -49,7 +50,13 @@ class PsyncLink final : public RedisLink {
   // Processes as much of the input as possible. False: the link has ended, or is paused.
   bool Process();
   void OnLine(std::string_view line);
+  // Returns false if the replies have not arrived, or the link has ended.
+  bool ReadFacts();
   void OnPsyncReply(std::string_view line);
+  // The origin that the data has once it comes from this connection.
+  DataOrigin Origin() const;
+  // Asks the discard policy whether the primary's data may replace this node's. If not, the link fails.
+  bool Vet();
 
   void BeginFullSync(std::string_view head);
   void FeedRdb();
@@ -72,11 +79,13 @@ class PsyncLink final : public RedisLink {
   storage::SkipLog skipped_;
 
   Step step_ = Step::kDetached;
+  std::string primary_name_;
   Callbacks callbacks_;
   std::unique_ptr<PrimarySocket> socket_;
   bool paused_ = false;  // nothing is read until the lock is free, or the log or the reload has room
   size_t replies_left_ = 0;
   bool valkey_ = false;
+  PrimaryFacts facts_;
   RedisPosition announced_;  // by FULLRESYNC
   std::optional<RdbTransfer> transfer_;
   std::unique_ptr<FullSync::Transfer> reload_;

@@ -145,21 +145,28 @@ LoopSet Broker::Enqueue(const ListedMessage& message) {
   return wake;
 }
 
-LoopSet Broker::Commit(const MessageList& messages, uint32_t loop, Inbox* earlier) {
+LoopSet Broker::Commit(const MessageList& messages, uint32_t loop, Inbox* earlier, uint64_t lsn) {
   LoopSet wake = 0;
   const MutexLock lock(&mutex_);
   if (earlier != nullptr) TakeLocked(loop, earlier);
   messages.ForEach([&](const ListedMessage& message) ABSL_NO_THREAD_SAFETY_ANALYSIS {
     wake |= Enqueue(message);
     if (message.for_peers) AddForPeers({message.sharded(), message.channel, message.text});
+    if (message.for_followers) wake |= followers_.Add(message, lsn);
   });
   return wake;
 }
 
-LoopSet Broker::Commit(const ListedMessage& message) {
+LoopSet Broker::Commit(const ListedMessage& message, uint64_t lsn) {
   const MutexLock lock(&mutex_);
   if (message.for_peers) AddForPeers({message.sharded(), message.channel, message.text});
-  return Enqueue(message);
+  return Enqueue(message) | (message.for_followers ? followers_.Add(message, lsn) : 0);
+}
+
+LoopSet Broker::NoteLossUpstream(int64_t now_ms) {
+  const MutexLock lock(&mutex_);
+  followers_.NoteLoss();
+  return NoteLoss({.kind = bus::Parcel::Kind::kLostAll, .at_ms = now_ms});
 }
 
 void Broker::AddForPeers(const bus::PublishedMessage& message) {

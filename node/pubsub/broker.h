@@ -21,6 +21,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "bus/pubsub/exchange.h"
+#include "node/pubsub/followers.h"
 #include "node/pubsub/message_list.h"
 #include "node/pubsub/registry.h"
 #include "node/pubsub/trackers.h"
@@ -54,6 +55,7 @@ class Broker {
 
   Trackers& trackers() const { return trackers_; }
   bus::Exchange& exchange() { return exchange_; }
+  Followers& followers() { return followers_; }
 
   // ---- Subscriptions
   bool has_subscriptions() const { return subscribed() != 0; }
@@ -77,10 +79,12 @@ class Broker {
   // to drain.
   std::atomic<bool>& scripts_overflow() { return scripts_overflow_; }
   // Appends the messages to the inboxes, and returns the loops to wake. If `earlier` is given, first moves the inbox of
-  // `loop` there.
-  LoopSet Commit(const MessageList& messages, uint32_t loop = 0, Inbox* earlier = nullptr);
+  // `loop` there. See Follower::Add for `lsn`.
+  LoopSet Commit(const MessageList& messages, uint32_t loop = 0, Inbox* earlier = nullptr, uint64_t lsn = 0);
   // Commits a single message that is not in a MessageList.
-  LoopSet Commit(const ListedMessage& message);
+  LoopSet Commit(const ListedMessage& message, uint64_t lsn = 0);
+  // Messages of this replica's primary have not arrived. Returns the loops that must disconnect their subscribers.
+  LoopSet NoteLossUpstream(int64_t now_ms);
   // Receive commits the messages that have arrived from other nodes, and stops once they exceed kReceivedBytes.
   static constexpr size_t kReceivedBytes = 4 * bus::kBatchBytes;
   LoopSet Receive();
@@ -120,6 +124,7 @@ class Broker {
   std::vector<InboxSize> sizes_;        // by loop
 
   bus::Exchange exchange_;
+  Followers followers_;
   alignas(64) mutable storage::Mutex mutex_;
   std::vector<Audience> audiences_ ABSL_GUARDED_BY(mutex_);  // by loop
   bus::BatchBuilder for_peers_ ABSL_GUARDED_BY(mutex_);

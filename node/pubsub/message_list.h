@@ -34,8 +34,9 @@ struct ListedMessage {
 
   Kind kind;
   std::string_view channel, text;
-  LoopSet loops = 0;       // the loops that have a receiver
-  bool for_peers = false;  // The message is also sent to other nodes.
+  LoopSet loops = 0;           // the loops that have a receiver
+  bool for_peers = false;      // The message is also sent to other nodes.
+  bool for_followers = false;  // The message is also passed to the node's Followers.
 
   Broadcast broadcast() const {
     Broadcast value{};
@@ -45,6 +46,8 @@ struct ListedMessage {
   bool for_subscribers() const { return kind < Kind::kMonitorLine; }
   bool invalidates() const { return kind >= Kind::kInvalidateKey; }
   bool sharded() const { return kind == Kind::kShardChannel; }
+  // The command that publishes a message to a channel or a shard channel.
+  std::string_view command() const { return sharded() ? "SPUBLISH" : "PUBLISH"; }
 };
 
 class MessageList {
@@ -57,7 +60,8 @@ class MessageList {
     return bytes_.TryReserve(sizeof(Header) + message.channel.size() + message.text.size());
   }
   void Add(const ListedMessage& message) {
-    const Header header{message.channel.size(), message.text.size(), message.loops, message.kind, message.for_peers};
+    const Header header{message.channel.size(), message.text.size(), message.loops,
+                        message.kind,           message.for_peers,   message.for_followers};
     bytes_.Append({reinterpret_cast<const char*>(&header), sizeof(header)});
     bytes_.Append(message.channel);
     bytes_.Append(message.text);
@@ -74,7 +78,7 @@ class MessageList {
       std::memcpy(&header, at, sizeof(header));
       const std::string_view channel(at + sizeof(header), header.channel_size);
       const std::string_view text(channel.data() + channel.size(), header.text_size);
-      fn(ListedMessage{header.kind, channel, text, header.loops, header.for_peers});
+      fn(ListedMessage{header.kind, channel, text, header.loops, header.for_peers, header.for_followers});
       at = text.data() + text.size();
     }
   }
@@ -90,7 +94,7 @@ class MessageList {
     size_t channel_size, text_size;
     LoopSet loops;
     ListedMessage::Kind kind;
-    bool for_peers;
+    bool for_peers, for_followers;
   };
 
   Buffer bytes_;

@@ -56,6 +56,8 @@ void ReplicationService::BeginFlow(Call& call) {
     return call.reply->Error("LOADING this primary is recovering recent writes from its replicas");
   }
   if (role_.get()->reshaping) return call.reply->Error(kReshaping);
+  // Its own replicas would replace their copies with whatever it has.
+  if (!call.config->cluster_enabled && node_->shards().lacks_copy().load()) return call.reply->Error(kLacksCopy);
   // A replica that is elected while this one fetches its snapshot needs this node's other logs.
   const bool recovering = role_.get()->phase == role::Phase::kRecovering && !copy_.full_sync().arrived();
   if (!asks_only && !recovering && copy_.full_sync().phase() != FullSyncPhase::kNone) {
@@ -178,6 +180,7 @@ void ReplicationService::ReplicaOf(Call& call) {
   // The client's next INFO or ROLE must show the new role.
   auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
   node_->Post(0, [this, follow, owed](LoopReplication&) {
+    if (role_.get()->primary != follow.primary) copy_.origins().ForgetPrimary();
     driver_.Handle(follow);
     owed->Complete([](ReplyWriter& reply) { reply.Ok(); });
   });

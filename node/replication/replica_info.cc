@@ -35,7 +35,7 @@ ReplicationInfo ReplicationService::Info() const {
     }
   }
   constexpr const char* kStages[] = {"none", "wait_bgsave", "send_bulk", "online"};
-  // A replica is not shown as online until min-replicas-to-write takes it into account.
+  // A replica is not shown as online until min-replicas-to-write takes it into account, or would if it were set.
   const bool refusing = driver_.lacks_replicas();
   const std::vector<AckBoard::View> views = node_->shards().acks().Look();
   const ConfigPtr config = node_->config();
@@ -50,7 +50,7 @@ ReplicationInfo ReplicationService::Info() const {
     int64_t oldest = now;
     for (const AckBoard::View::Shard& s : view.shards) {
       least = std::min(least, s.stage);
-      if (refusing && (about_to_accept || s.received == 0)) least = std::min(least, AckBoard::Stage::kSending);
+      if (s.received == 0 || (refusing && about_to_accept)) least = std::min(least, AckBoard::Stage::kSending);
       oldest = std::min(oldest, s.acked_ms);
       r.received += s.received;
       r.durable += s.durable;

@@ -110,10 +110,17 @@ void ReplicationService::Tick() {
 void ReplicationService::CheckFlows() {
   driver_.Handle(role::Tick{});
   if (!following() || copy_.linked()) copy_.file_keeper().Reset();
+  if (node_->starting() || stopping_.load()) return;
   const bus::TopologyPtr topology = node_->topology();
-  if (topology == nullptr || node_->starting() || stopping_.load()) return;
+  if (topology == nullptr && node_->config()->cluster_enabled) return;
   lost_data_failover_.Tick();
-  files_.UpdateOrigins(*topology);
+  topology == nullptr ? files_.UpdateStandaloneOrigin() : files_.UpdateOrigins(*topology);
+}
+
+void ReplicationService::BeforeTopology(const bus::Topology& topology) {
+  const bus::TopologyNode& me = topology.me();
+  const bool follows = !me.primary && !me.witness && me.primary_index < topology.nodes.size();
+  copy_.origins().SetSource(follows ? std::optional(topology.nodes[me.primary_index].shard_id()) : std::nullopt);
 }
 
 void ReplicationService::OnTopology(const bus::TopologyPtr& topology) {

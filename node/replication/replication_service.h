@@ -60,6 +60,8 @@ class ReplicationService final : public Replication, public FlowEvents {
   }
   void Describe(bus::DataPlane* data_plane);
   void OnConfigChanged();
+  // Call before any loop routes commands by this topology.
+  void BeforeTopology(const bus::Topology& topology);
   // Call while all loops are paused, after the data set has been exchanged. The new data set has no flows.
   void OnDataExchanged();
   // Stops accepting replicas, and waits for the background threads. Do not call it on a loop's thread.
@@ -90,7 +92,7 @@ class ReplicationService final : public Replication, public FlowEvents {
   ReplicaSet replicas_{node_};
   LocalCopy copy_{node_, &role_, this};
   CopyFiles files_{node_, &copy_};
-  LostDataFailover lost_data_failover_{node_, &copy_};
+  LostDataFailover lost_data_failover_{node_, &role_, &copy_};
   CoordinatedFailover failover_{node_, &copy_};
   FlowSender::Counts counts_;
   GraphSender graph_sender_;

@@ -195,8 +195,8 @@ void Publisher::Publish(Call& call, bool sharded) {
   // While the node loads its data, they wait for the bus to start.
   const bool for_peers = topology != nullptr && topology->nodes.size() > 1 &&
                          (!topology->unsharded || (topology->Owns(0) && !home_->gate().starting));
-  const size_t receivers =
-      outbox_->Publish(sharded ? Kind::kShardChannel : Kind::kChannel, call.argv[1], call.argv[2], for_peers);
+  const size_t receivers = outbox_->Publish(sharded ? Kind::kShardChannel : Kind::kChannel, call.argv[1], call.argv[2],
+                                            for_peers, /*for_replicas=*/home_->gate().is_primary());
   auto* const session = static_cast<ClientSession*>(call.session);
   const PeerAnswers* const peers = session != nullptr ? session->st.peer_answers.get() : nullptr;
   call.reply->Integer(peers == nullptr ? static_cast<int64_t>(receivers)

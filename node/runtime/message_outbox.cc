@@ -7,10 +7,12 @@
 
 namespace skein::node {
 
-size_t MessageOutbox::Publish(ListedMessage::Kind kind, std::string_view channel, std::string_view text,
-                              bool for_peers) {
+size_t MessageOutbox::Publish(ListedMessage::Kind kind, std::string_view channel, std::string_view text, bool for_peers,
+                              bool for_replicas) {
   const Broker::Receivers receivers = broker_->Find(kind == ListedMessage::Kind::kShardChannel, channel);
-  if (receivers.count != 0 || for_peers) Add({kind, channel, text, receivers.loops, for_peers});
+  const bool for_followers = for_replicas && broker_->followers().WantMessage();
+  if (receivers.count != 0 || for_peers || for_followers)
+    Add({kind, channel, text, receivers.loops, for_peers, for_followers});
   for_peers_ |= for_peers;
   return receivers.count;
 }
@@ -62,11 +64,12 @@ void MessageOutbox::Add(const ListedMessage& message) {
   Commit();
   ++spills_;
   // An inbox that has no memory for the message disconnects its receivers.
-  messages_.TryReserve(message) ? messages_.Add(message) : loop_->WakeLater(broker_->Commit(message));
+  messages_.TryReserve(message) ? messages_.Add(message)
+                                : loop_->WakeLater(broker_->Commit(message, LsnForFollowers()));
 }
 
 void MessageOutbox::Commit(Broker::Inbox* earlier) {
-  const LoopSet wake = broker_->Commit(messages_, loop_->index(), earlier);
+  const LoopSet wake = broker_->Commit(messages_, loop_->index(), earlier, LsnForFollowers());
   messages_.Clear();
   invalidated_all_ = 0;
   // This loop looks at its inbox in every turn. Its bit may stand for other loops too.

@@ -4,6 +4,7 @@
 #define SKEIN_NODE_RUNTIME_MESSAGE_OUTBOX_H_
 
 #include <cstddef>
+#include <functional>
 #include <string_view>
 #include <utility>
 
@@ -20,8 +21,12 @@ class MessageOutbox {
   Broker& broker() const { return *broker_; }
   bool empty() const { return messages_.empty(); }
 
-  // With a shard's lock. Returns the number of receivers on this node.
-  size_t Publish(ListedMessage::Kind kind, std::string_view channel, std::string_view text, bool for_peers);
+  // `log_end` returns the end of storage shard 0's log, including the records that this loop has appended.
+  void set_log_end(std::function<uint64_t()> log_end) { log_end_ = std::move(log_end); }
+
+  // With a shard's lock. Returns the number of receivers on this node. See Followers for `for_replicas`.
+  size_t Publish(ListedMessage::Kind kind, std::string_view channel, std::string_view text, bool for_peers,
+                 bool for_replicas = false);
   // Whether something has been published for other nodes since the last call.
   bool TakePublishedForPeers() { return std::exchange(for_peers_, false); }
   // `footprint` is an encoded CommandFootprint.
@@ -53,11 +58,14 @@ class MessageOutbox {
 
  private:
   void Add(const ListedMessage& message);
+  // The position at which replicas get the messages that are committed now.
+  uint64_t LsnForFollowers() const { return broker_->followers().any() ? log_end_() : 0; }
   // Queues an invalidation for the clients in recipients_.
   void AddInvalidation(ListedMessage::Kind kind, std::string_view key);
 
   EventLoop* const loop_;
   Broker* const broker_;
+  std::function<uint64_t()> log_end_;
   MessageList messages_;
   bool for_peers_ = false;
   uint64_t spills_ = 0;

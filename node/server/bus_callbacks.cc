@@ -29,6 +29,7 @@ void DistributeTopology(const BusReceivers& node, const bus::TopologyPtr& topolo
   if (!topology->unsharded) node.shared->loops.SetFirstClientId(FirstClientId(topology->me().id()));
   const bus::TopologyPtr before = node.bus->topology();
   const bool refresh = before != nullptr && bus::IsRefreshOf(*before, *topology);
+  node.replication->BeforeTopology(*topology);
   node.bus->SetTopology(topology);
   // The last loop to apply it tells the bus that no older topology is in use.
   const auto left = std::make_shared<std::atomic<uint32_t>>(node.loops->count());

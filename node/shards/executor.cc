@@ -42,6 +42,14 @@ bool Searches(const ShardWork& work) {
   return IsSearchCommand(*work.spec) || std::ranges::any_of(work.queued, searches);
 }
 
+// Administrative commands such as SAVE do not count, nor do transactions of those that use no keys.
+bool AnswersFromData(const ShardWork& work) {
+  const auto answers = [](const CommandSpec* spec) {
+    return spec->scope != Scope::kSession && (spec->flags & (kFlagLoading | kFlagAdmin)) == 0;
+  };
+  return work.queued.empty() ? answers(work.spec) : std::ranges::any_of(work.queued, answers, &QueuedCall::spec);
+}
+
 bool MayWriteToSeveral(const ShardWork& work, size_t hosts) {
   const auto is_script = [](const QueuedCall& call) { return RunsScript(*call.spec); };
   return work.may_write() && (hosts > 1 || RunsScript(*work.spec) || std::ranges::any_of(work.queued, is_script));
@@ -227,8 +235,11 @@ RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyW
   }
   const bool loading = host.loading() || (gate.guard.replica && !locks_->shards().units().all_complete());
   const auto target = loading ? WriteGate::Target::kLoadingShard : WriteGate::Target::kShard;
-  const RefusalKind why = own.CheckGuard(spec, target, reply);
-  return IsRefusal(why) ? why : gate.CheckGuard(spec, target, reply);
+  if (const RefusalKind why = own.CheckGuard(spec, target, reply); IsRefusal(why)) return why;
+  if (const RefusalKind why = gate.CheckGuard(spec, target, reply); IsRefusal(why)) return why;
+  if (!locks_->shards().lacks_copy().load() || own.is_primary() || !AnswersFromData(work)) return RefusalKind::kNone;
+  reply->Error(kLacksCopy);
+  return RefusalKind::kOther;
 }
 
 inline bool Executor::EnterShard(ShardHost& host) {

@@ -4,6 +4,9 @@
 
 namespace skein::node {
 
+// The error for reads while ShardSet::lacks_copy is set.
+inline constexpr char kLacksCopy[] = "LOADING this replica has no copy of its primary's data yet; see INFO replication";
+
 // The same on all loops, but for the moments that a message takes.
 struct RoleGuard {
   bool catching_up = false;   // a primary that first asks its replicas for what its log may lack: no data at all

@@ -41,6 +41,10 @@ ShardLocks::ShardLocks(EventLoop* loop, ShardSet* shards, MessageOutbox* outbox)
       shared_(this, loop, shards, outbox),
       waits_(loop->index()),
       retry_(loop, [loop] { loop->NotifyProgress(); }) {
+  outbox->set_log_end([this] {
+    const ShardHost& host = shards_->at(0);
+    return Holds(host) && host.log() != nullptr ? host.log()->end() : host.end();
+  });
   Reset();
 }
 

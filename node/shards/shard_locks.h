@@ -33,6 +33,7 @@ class ShardLocks {
   void Reset();
 
   ShardSet& shards() const { return *shards_; }
+  MessageOutbox& outbox() const { return *outbox_; }
   // Holds, held and the functions that take locks are about exclusive mode. Taking a lock ends shared mode.
   SharedLocks& shared() { return shared_; }
   bool Holds(const ShardHost& host) const { return marks_[host.index].held; }

@@ -47,6 +47,9 @@ class ShardSet {
   void set_acks(AckBoard* acks) { acks_ = acks; }
   ShardIndexes& indexes() const { return *indexes_; }
   CopyBoard& copies() { return copies_; }
+  // Set while this node is a replica that has never had a copy of its primary's data. It is not part of the RoleGuard,
+  // because it must change for all loops before a client can learn that the replica has synchronized.
+  std::atomic<bool>& lacks_copy() { return lacks_copy_; }
   // On a replica, assembles the parts of writes that span several storage shards.
   storage::UnitAssembler& units() const { return *units_; }
 
@@ -94,6 +97,7 @@ class ShardSet {
   std::vector<std::unique_ptr<ShardHost>> owned_;
   std::vector<ShardHost*> hosts_;
   std::atomic<uint32_t> count_{0};
+  std::atomic<bool> lacks_copy_{false};
   AckBoard* acks_ = nullptr;
   CopyBoard copies_;
   std::unique_ptr<storage::UnitAssembler> units_;

@@ -5,6 +5,7 @@
 #include "node/api/allocation_check.h"
 #include "node/to_redis/effect_commands.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/module_entry.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/shard.h"
 
@@ -54,6 +55,7 @@ bool ChangeTap::OnRecordEnd() {
 absl::Status ChangeTap::AddKeyEffect(uint32_t db, storage::Verb verb, std::string_view event) {
   const std::string_view key = words_[0];
   if (absl::Status status = dialect_.Require(VersionNeededBy(verb), key); !status.ok()) return status;
+  if (storage::RowOf(verb).module_effect != nullptr) queue_->NoteModule(storage::RowOf(verb).module, key);
   // One copy of a stream or module value covers a run of effects on it.
   const bool covered = IsStreamEffect(verb) || storage::RowOf(verb).module_effect != nullptr;
   if (outdated_ && covered && outdated_->name == key && outdated_->db == db) return absl::OkStatus();
@@ -81,6 +83,7 @@ absl::Status ChangeTap::AddOutdatedKey() {
     record_.Add(db, {"DEL", key});
     return absl::OkStatus();
   }
+  if (entry->type() == storage::ValueType::kModule) queue_->NoteModule(storage::ModuleEntry::IdOf(*entry), key);
   storage::IntText scratch;
   storage::RdbItem item;
   item.key = key;

@@ -24,6 +24,13 @@ absl::Status ReplicaCannotHold(std::string_view key, std::string_view why) {
 
 }  // namespace
 
+absl::Status LacksModule(storage::ModuleId module, std::string_view key) {
+  return absl::FailedPreconditionError(
+      fmt::format("the replica cannot hold key {}: it lacks the {} module; delete the keys of this type, or load the "
+                  "module and run REPLICAOF NO ONE and then REPLICAOF on the replica",
+                  storage::QuoteUserData(key), storage::ModuleOf(module).name));
+}
+
 Dialect Dialect::Of(const ReplconfOptions& options) {
   Dialect dialect{.replica = options.port.has_value() && !options.rdb_only};
   if (options.database_ids) dialect.whole_databases = WholeDatabases::kById;
@@ -49,6 +56,8 @@ absl::Status Dialect::Require(int needed, std::string_view key) const {
 
 absl::Status Dialect::Require(const storage::RdbItem& item) const {
   if (replica && item.type == storage::ValueType::kModule) {
+    const storage::ModuleId module = storage::ModuleEntry::IdOf(*item.entry);
+    if (missing_modules[static_cast<size_t>(module)]) return LacksModule(module, item.key);
     const storage::ModuleFormat format = storage::ModuleEntry::FormatOf(*item.entry);
     const auto why = storage::ModuleEntry::TypeOf(*item.entry).Incompatibility(format, valkey);
     if (why) return ReplicaCannotHold(item.key, *why);

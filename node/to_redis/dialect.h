@@ -2,15 +2,24 @@
 #ifndef SKEIN_NODE_TO_REDIS_DIALECT_H_
 #define SKEIN_NODE_TO_REDIS_DIALECT_H_
 
+#include <bitset>
 #include <cstdint>
+#include <iterator>
 #include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
 #include "node/api/replconf_options.h"
+#include "storage/modules/registry.h"
 #include "storage/rdb/encoder.h"
 
 namespace skein::node {
+
+// Indexed by storage::ModuleId.
+using ModuleSet = std::bitset<std::size(storage::kModuleRegistry)>;
+
+// The FailedPrecondition for a key whose module the replica lacks.
+absl::Status LacksModule(storage::ModuleId module, std::string_view key);
 
 struct Dialect {
   // How the RDB names a whole database.
@@ -38,6 +47,7 @@ struct Dialect {
   int version = storage::kRdbVersionOfReleasedEntries;
   WholeDatabases whole_databases = WholeDatabases::kByNumber;
   storage::Backlen configured_backlen = storage::Backlen::kAuto;  // rdb-listpack-backlen
+  ModuleSet missing_modules = {};                                 // as found by a ModuleProbe
 };
 
 }  // namespace skein::node

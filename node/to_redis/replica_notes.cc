@@ -5,10 +5,14 @@
 #include <utility>
 
 namespace skein::node {
+namespace {
+
+// Forgetting a note costs one more attempt.
+constexpr size_t kMaxNotes = 1024;
+
+}  // namespace
 
 void ReplicaNotes::Put(const std::string& replica, Note note) {
-  // Forgetting a note costs one more attempt.
-  constexpr size_t kMaxNotes = 1024;
   if (notes_.size() == kMaxNotes) notes_.clear();
   notes_[replica] = std::move(note);
 }
@@ -25,8 +29,17 @@ void ReplicaNotes::NoteNotLoaded(const std::string& replica, const Dialect& dial
   Put(replica, {.refusal = absl::OkStatus(), .version = dialect.version - 1});
 }
 
-absl::Status ReplicaNotes::Admit(const std::string& replica, int64_t now_ms, Dialect* dialect) {
+void ReplicaNotes::NoteMissingModules(const std::string& replication_id, ModuleSet modules) {
   const storage::MutexLock lock(&mutex_);
+  if (missing_modules_.size() == kMaxNotes) missing_modules_.clear();
+  missing_modules_[replication_id] |= modules;
+}
+
+absl::Status ReplicaNotes::Admit(const std::string& replica, const std::string& replication_id, int64_t now_ms,
+                                 Dialect* dialect) {
+  const storage::MutexLock lock(&mutex_);
+  if (const auto missing = missing_modules_.find(replication_id); missing != missing_modules_.end())
+    dialect->missing_modules = missing->second;
   const auto found = notes_.find(replica);
   if (found == notes_.end()) return absl::OkStatus();
   const Note& note = found->second;

@@ -20,8 +20,11 @@ class ReplicaNotes {
   void Refuse(const std::string& replica, const absl::Status& why, int64_t until_ms);
   // It has left without loading the RDB. If it is a Redis 8, its next attempt gets the previous RDB version.
   void NoteNotLoaded(const std::string& replica, const Dialect& dialect);
-  // Begins an attempt. Returns the refusal if one is still in force; otherwise adjusts `*dialect`.
-  absl::Status Admit(const std::string& replica, int64_t now_ms, Dialect* dialect);
+  // The replica lacks these modules. That is assumed for as long as it asks to continue the stream with this ID.
+  void NoteMissingModules(const std::string& replication_id, ModuleSet modules);
+  // Begins an attempt to continue `replication_id`. Returns the refusal if one is still in force; otherwise adjusts
+  // `*dialect`.
+  absl::Status Admit(const std::string& replica, const std::string& replication_id, int64_t now_ms, Dialect* dialect);
   // The latest refusal of any replica; empty if there was none.
   std::string last_refusal() const;
 
@@ -35,6 +38,7 @@ class ReplicaNotes {
 
   mutable storage::Mutex mutex_;
   std::map<std::string, Note> notes_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, ModuleSet> missing_modules_ ABSL_GUARDED_BY(mutex_);  // by replication ID
   std::string last_refusal_ ABSL_GUARDED_BY(mutex_);
 };
 

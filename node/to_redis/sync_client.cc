@@ -1,5 +1,7 @@
 #include "node/to_redis/sync_client.h"
 
+#include <poll.h>
+
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -83,6 +85,8 @@ void SyncClient::ServeAndLogEnd() {
 }
 
 absl::Status SyncClient::Serve() {
+  Followers& followers = node_->flows_of(0).locks()->outbox().broker().followers();
+  const Followers::Registration gets_messages = request_.dialect.replica ? followers.Register(queue_.get()) : nullptr;
   if (absl::Status status = WriteRdb(); !status.ok()) {
     const std::string what = rdb_.refusal().ok() ? "the RDB for SYNC could not be written: " : "";
     Buffer error;
@@ -154,8 +158,10 @@ absl::Status SyncClient::AwaitCommit(absl::FunctionRef<absl::Status()> keep_wait
 
 absl::Status SyncClient::SendRdb() {
   stage_ = Stage::kSendingRdb;
-  const std::string id = request_.dialect.replica ? NewReplicationId() : node_->replication_id();
-  std::string head = request_.psync ? fmt::format("+FULLRESYNC {} {}\r\n", id, rdb_.offset()) : "";
+  replication_id_ = request_.dialect.replica ? NewReplicationId() : node_->replication_id();
+  if (request_.dialect.missing_modules.any())
+    notes_->NoteMissingModules(replication_id_, request_.dialect.missing_modules);
+  std::string head = request_.psync ? fmt::format("+FULLRESYNC {} {}\r\n", replication_id_, rdb_.offset()) : "";
   absl::StatusOr<std::string> piece = head + fmt::format("${}\r\n", rdb_.size());
   for (; piece.ok() && !piece->empty(); piece = rdb_.Read()) {
     if (absl::Status status = Send(*piece); !status.ok()) return status;
@@ -174,17 +180,42 @@ absl::Status SyncClient::SendChanges() {
     size_t pieces = queue_->Seal(kLook);
     if (pieces == 0) CountTraffic();
     status = pieces == 0 ? KeepAlive() : AwaitCommit([this] { return KeepAlive(); });
+    if (status.ok() && pieces != 0) status = CheckModules();
     for (; status.ok() && pieces != 0; --pieces) {
       const absl::StatusOr<std::string> commands = queue_->Take();
       if (!commands.ok()) return commands.status();
       if (queue_->highest_db() >= databases) {
         return absl::AbortedError(fmt::format("database {} needs a full synchronization", queue_->highest_db()));
       }
+      streamed_ += commands->size();
       status = Send(*commands);
       if (status.ok()) status = KeepAlive();
     }
   }
   return status;
+}
+
+absl::Status SyncClient::CheckModules() {
+  if (!request_.dialect.replica || !request_.psync) return absl::OkStatus();
+  for (const auto& [module, key] : queue_->TakeNewModules()) {
+    absl::Status status = SendUnqueued(probe_.emplace(module, streamed_).commands());
+    while (status.ok() && !probe_->done()) {
+      pollfd input{.fd = connection_.channel->fd(), .events = POLLIN, .revents = 0};
+      if (!connection_.channel->has_pending()) poll(&input, 1, static_cast<int>(kLook.count()));
+      status = KeepAlive();
+    }
+    if (!status.ok()) return status;
+    if (!std::exchange(probe_, std::nullopt)->missing()) continue;
+    notes_->NoteMissingModules(replication_id_, ModuleSet().set(static_cast<size_t>(module)));
+    return LacksModule(module, key);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status SyncClient::SendUnqueued(std::string_view commands) {
+  queue_->CountBypass(commands.size());
+  streamed_ += commands.size();
+  return Send(commands);
 }
 
 absl::Status SyncClient::KeepAlive() {
@@ -193,8 +224,7 @@ absl::Status SyncClient::KeepAlive() {
   queue_->set_limit(config->output_replica);
   if ((ReadMonoMs() - sent_ms_) / 1000 >= config->repl_ping_replica_period) {
     constexpr std::string_view kPingCommand = "*1\r\n$4\r\nPING\r\n";
-    queue_->CountBypass(kPingCommand.size());
-    if (absl::Status status = Send(kPingCommand); !status.ok()) return status;
+    if (absl::Status status = SendUnqueued(kPingCommand); !status.ok()) return status;
   }
   return ReadInput();
 }
@@ -243,6 +273,7 @@ void SyncClient::TakeAcknowledgements() {
     if (words.size() < 3 || !IsWord(words[1], "ack") || !ParseInt64(words[2], &offset)) continue;
     const uint64_t bytes = static_cast<uint64_t>(offset) - rdb_.offset();
     if (bytes > queue_->pushed()) continue;
+    if (probe_) probe_->OnAck(bytes);
     acknowledged_ = bytes;
     stage_ = Stage::kOnline;
   }

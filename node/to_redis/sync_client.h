@@ -13,6 +13,7 @@
 #include "node/api/replconf_options.h"
 #include "node/change_feed/export_client.h"
 #include "node/to_redis/dialect.h"
+#include "node/to_redis/module_probe.h"
 #include "node/to_redis/replica_notes.h"
 #include "node/to_redis/sync_queue.h"
 #include "node/to_redis/sync_rdb.h"
@@ -53,6 +54,10 @@ class SyncClient final : public ExportClient {
   uint64_t CountReplacements() const;
   absl::Status SendRdb();
   absl::Status SendChanges();
+  // Fails if the replica lacks a module that the queued changes need.
+  absl::Status CheckModules();
+  // Sends commands that do not come from the queue.
+  absl::Status SendUnqueued(std::string_view commands);
   // Between changes: reads acknowledgements and sends a PING if one is due. An error ends the client.
   absl::Status KeepAlive();
   // Passes the traffic so far to the statistics of a loop.
@@ -68,6 +73,9 @@ class SyncClient final : public ExportClient {
   const std::shared_ptr<SyncQueue> queue_;
   SyncRdb rdb_;
   const uint64_t replacements_ = CountReplacements();  // before the snapshot begins
+  std::string replication_id_;
+  uint64_t streamed_ = 0;  // the bytes that have been sent after the RDB
+  std::optional<ModuleProbe> probe_;
   uint64_t uncounted_input_ = 0;
   int64_t counted_ms_ = 0;
   std::string input_;  // an incomplete acknowledgement

@@ -59,7 +59,8 @@ bool SyncClients::Begin(Call& call) {
   request.dialect.configured_backlen = storage::BacklenNamed(call.config->rdb_listpack_backlen);
   const auto make = [&] { return std::make_unique<SyncClient>(node_, DetachFlow(call), request, &saving_, &notes_); };
   absl::Status status;
-  if (request.dialect.replica) status = notes_.Admit(request.name(), ReadMonoMs(), &request.dialect);
+  const std::string continued(request.psync ? call.argv[1] : "");
+  if (request.dialect.replica) status = notes_.Admit(request.name(), continued, ReadMonoMs(), &request.dialect);
   if (status.ok()) status = Start(Kind::kSync, make);
   if (!status.ok()) call.reply->Error(request.dialect.RetryCode() + std::string(status.message()));
   return status.ok();

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "node/util/clock.h"
+#include "storage/base/address_space.h"
+#include "storage/log/record.h"
 
 namespace skein::node {
 namespace {
@@ -30,17 +32,44 @@ void SyncQueue::CheckRoom(uint64_t bytes) {
 }
 
 void SyncQueue::Push(ChangeText& record) {
-  CheckRoom(record.size());
+  Append(record.size(), [&](std::string* piece) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    record.MoveTo(piece, &selected_db_);
+    highest_db_ = std::max(highest_db_.load(), record.highest_db());
+  });
+}
+
+LoopSet SyncQueue::Add(const ListedMessage& message, uint64_t /*number*/, uint64_t /*lsn*/) {
+  const size_t size = message.channel.size() + message.text.size();
+  if (absl::Status room = storage::CheckAllocation(2 * size); !room.ok()) End(std::move(room));
+  Append(size, [&](std::string* piece) {
+    storage::AppendResp({message.command(), message.channel, message.text}, piece);
+  });
+  return 0;
+}
+
+void SyncQueue::NoteModule(storage::ModuleId module, std::string_view key) {
+  const uint32_t bit = 1u << static_cast<uint32_t>(module);
+  if ((noted_modules_.load() & bit) != 0) return;
+  const storage::MutexLock lock(&mutex_);
+  if ((noted_modules_.fetch_or(bit) & bit) == 0) new_modules_.emplace(module, key);
+}
+
+std::map<storage::ModuleId, std::string> SyncQueue::TakeNewModules() {
+  const storage::MutexLock lock(&mutex_);
+  return std::exchange(new_modules_, {});
+}
+
+void SyncQueue::Append(size_t size, absl::FunctionRef<void(std::string*)> write) {
+  CheckRoom(size);
   bool was_empty = false, too_much = false;
   {
     const storage::MutexLock lock(&mutex_);
     if (ended_) return;
     was_empty = pieces_.empty();
-    std::string& piece = PieceFor(record.size());
+    std::string& piece = PieceFor(size);
     const size_t before = piece.size();
-    record.MoveTo(&piece, &selected_db_);
+    write(&piece);
     Count(piece.size() - before);
-    highest_db_ = std::max(highest_db_.load(), record.highest_db());
     too_much = PassesSoftLimit();
   }
   if (too_much) return End(TooSlow());

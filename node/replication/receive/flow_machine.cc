@@ -213,7 +213,8 @@ void FlowMachine::On(const Answered& event, Step& step) {
   if (event.kind == Kind::kKnows) return Fail({"unexpected reply to LOGSYNC"}, step);
   if (!link_.fetches()) step.Emit(Announce::kPrimaryServes);
   const bool continues = event.kind == Kind::kContinue, related = continues || event.kind == Kind::kParted;
-  if (!(related ? Vet(Replacement::kSameData, event, step) : MayReplace(event, step))) return;
+  const bool trusted = continues || (related && !event.vets_divergence);
+  if (!(trusted ? Vet(Replacement::kSameData, event, step) : MayReplace(event, step))) return;
   // Unless the log continues, the data's age is that of its origin.
   step.Emit(ShowContact{continues ? step.now_ms : -1});
   if (!continues && !link_.fetches()) step.Emit(ShowOutdated{related ? event.common : step.view->data_end()});

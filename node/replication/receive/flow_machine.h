@@ -74,8 +74,8 @@ class FlowMachine {
   void CheckSilence(Step& step);
   void EndTick(Step& step);
 
-  // Whether a FULL or SHAPE answer may be acted on. If not, this call has either failed the flow or begun to request
-  // the primary's history.
+  // Whether an answer that discards data may be acted on. If not, this call has either failed the flow or begun to
+  // request the primary's history.
   bool MayReplace(const Answered& answer, Step& step);
   void OnInquiryAnswered(const Answered& answer, Step& step);
   // Asks the discard policy. If that refuses, the flow fails and the result is false.

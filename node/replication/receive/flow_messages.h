@@ -134,6 +134,8 @@ struct Answered {
   // `relation` is unset if it can only be derived from the primary's history, which a kKnows answer provides.
   std::optional<Replacement> relation = {};
   bool has_keys = false, shard_has_slots = false;
+  // No election vouches for this primary, so kParted may mean that it has lost records in a restart.
+  bool vets_divergence = false;
 };
 struct Opened {
   bool full_sync;

@@ -24,11 +24,26 @@ DataOrigin OriginOfFlow(const FlowContext& context) {
   return {peer.shard_id, peer.id, context.loop->node().replication_id(), log->history()};
 }
 
+storage::LogPosition OwnDataPosition(const FlowContext& context) {
+  const storage::Log* const log = context.host->log();
+  return log == nullptr ? storage::LogPosition() : PositionOfData({log->end(), log->history()});
+}
+
+// `answer` is that to an inquiry.
+Replacement JudgeByAnswer(const FlowContext& context, const DataOrigin& origin, const LogsyncAnswer& answer) {
+  const Upstream& peer = context.link->upstream;
+  if (!peer.id.empty()) return JudgeByHistory(origin, peer, answer.history);
+  // A partly replaced copy cannot be kept. And disabling persistence after the loss does not excuse that loss.
+  const bool expendable = context.host->loading() || (answer.transient && !context.loop->copy().holds_last_copy());
+  if (!HasLostRecords({answer.end, answer.history}, OwnDataPosition(context))) return Replacement::kSameData;
+  return expendable ? Replacement::kUnrelated : Replacement::kLastCopy;
+}
+
 flow::Answered EventOfAnswer(const FlowContext& context, const LogsyncAnswer& answer) {
   const DataOrigin origin = OriginOfFlow(context);
   const Upstream& peer = context.link->upstream;
   std::optional<Replacement> relation = JudgeByIdentity(origin, peer, answer.primary_id);
-  if (!relation && answer.kind == LogsyncAnswer::Kind::kKnows) relation = JudgeByHistory(origin, peer, answer.history);
+  if (!relation && answer.kind == LogsyncAnswer::Kind::kKnows) relation = JudgeByAnswer(context, origin, answer);
   const OriginBoard& origins = context.loop->copy().origins();
   return {.kind = answer.kind,
           .run_id = answer.primary_id,
@@ -38,7 +53,8 @@ flow::Answered EventOfAnswer(const FlowContext& context, const LogsyncAnswer& an
           .reports_commits = answer.version >= kCommitFlowVersion,
           .relation = relation,
           .has_keys = origins.has_keys(),
-          .shard_has_slots = origins.shard_has_slots()};
+          .shard_has_slots = origins.shard_has_slots(),
+          .vets_divergence = !relation && peer.id.empty()};
 }
 
 }  // namespace
@@ -192,7 +208,7 @@ void FlowReceiver::Do(const flow::Dial&) {
     callbacks.redis = [this, state, failed](std::unique_ptr<FlowChannel> channel) {
       Handle(flow::RedisFound{});
       const auto stopped = [this](const std::string& why) { Handle(flow::RedisStopped{why}); };
-      loop_->node().redis_link().Attach(std::move(channel), {state, failed, stopped});
+      loop_->node().redis_link().Attach(std::move(channel), machine_.link().upstream, {state, failed, stopped});
     };
   }
   dial_ = std::make_unique<FlowDial>(loop_, machine_.link().upstream, std::move(callbacks));
@@ -212,6 +228,11 @@ LogsyncRequest FlowReceiver::Request() {
   if (const storage::Log* const log = host_->log(); log != nullptr && r.kind != LogsyncRequest::Kind::kPart) {
     r.end = log->end();
     r.history = log->history();
+  }
+  if (r.kind == LogsyncRequest::Kind::kAsk && !loop_->config().cluster_enabled) {
+    storage::LogPosition data = OwnDataPosition(context_);
+    r.end = data.end;
+    r.history = std::move(data.history);
   }
   return r;
 }
@@ -243,6 +264,7 @@ void FlowReceiver::Do(const flow::Close& close) {
   connection_.Close();
   snapshots_.Reset();
   records_.Reset();
+  messages_.Reset();
   full_sync.SetContinuing(host_->index, std::nullopt);
   awaited_ = 0;
 }
@@ -287,7 +309,8 @@ bool FlowReceiver::Process() {
       break;
     }
     std::optional<ShardGuard> guard;
-    const bool needs_lock = frame.type == FrameType::kRecords || frame.type == FrameType::kUseHints;
+    const bool needs_lock =
+        frame.type == FrameType::kRecords || frame.type == FrameType::kUseHints || frame.type == FrameType::kMessages;
     if (needs_lock && !machine_.in_snapshot() && !guard.emplace(loop_->locks(), host_)) {
       Handle(flow::Blocked{});
       break;
@@ -305,6 +328,9 @@ void FlowReceiver::OnFrame(const Frame& frame) {
       break;
     case FrameType::kUseHints:
       return Handle(flow::HintsFrame{frame.payload});
+    case FrameType::kMessages:
+      if (!machine_.in_snapshot() && messages_.Take(frame.payload)) return;
+      break;
     case FrameType::kSnapshot:
       return Handle(flow::SnapshotFrame{frame.payload});
     case FrameType::kSnapshotEnd:

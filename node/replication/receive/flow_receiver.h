@@ -12,6 +12,7 @@
 #include "node/replication/receive/flow_context.h"
 #include "node/replication/receive/flow_machine.h"
 #include "node/replication/receive/flow_status.h"
+#include "node/replication/receive/message_intake.h"
 #include "node/replication/receive/record_intake.h"
 #include "node/replication/receive/snapshot_intake.h"
 #include "node/replication/replication.h"
@@ -90,6 +91,7 @@ class FlowReceiver {
   FlowConnection connection_{&context_};
   RecordIntake records_{&context_, &connection_};
   SnapshotIntake snapshots_{&context_};
+  MessageIntake messages_{&context_};
   storage::Lsn awaited_ = 0;  // by AwaitDurable
 };
 

@@ -25,8 +25,9 @@ struct FlowPublisher : FlowContext {
       const storage::MutexLock lock(&status->mutex);
       status->error.clear();
     }
-    status->state.store(show.state);
+    // First, so that a replica whose link is shown as up serves reads.
     if (show.origin) (*this)(flow::Announce::kOrigin);
+    status->state.store(show.state);
     if (changed) loop->events().OnFlowChanged();
   }
 
@@ -71,7 +72,7 @@ struct FlowPublisher : FlowContext {
       case flow::Announce::kStreaming:
         return loop->copy().full_sync().SetStreaming(host->index, true);
       case flow::Announce::kOrigin:
-        return loop->copy().origins().Set(host->index, {link->upstream.shard_id, link->upstream.id, link->run_id,
+        return loop->copy().origins().Set(host->index, {link->upstream.shard_id, link->upstream.name(), link->run_id,
                                                         host->log()->history(), link->heard_ms, link->changed_ms});
       case flow::Announce::kKeepFiles:
         return loop->copy().file_keeper().Request();

@@ -15,8 +15,6 @@ constexpr char kSourceChanged[] = "its log has changed since it was compared";
 
 }  // namespace
 
-std::string Link::address() const { return absl::StrCat(upstream.host, ":", upstream.port); }
-
 Note Link::Say(Note::Level level, const std::string& text) const {
   return {level, absl::StrCat("shard ", shard, ": ", text)};
 }

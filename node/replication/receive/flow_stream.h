@@ -26,7 +26,7 @@ struct Link {
   int64_t changed_ms = 0;  // see DataOrigin
 
   bool fetches() const { return source.has_value(); }
-  std::string address() const;
+  std::string address() const { return upstream.address(); }
   // A log message about this storage shard.
   Note Say(Note::Level level, const std::string& text) const;
 };

@@ -10,7 +10,7 @@
 namespace skein::node {
 
 LocalCopy::LocalCopy(ReplicationHost* node, const RoleStatus* role, FlowEvents* events)
-    : node_(node), role_(role), full_sync_(node, this, role, events) {
+    : node_(node), role_(role), origins_(&node->shards().lacks_copy()), full_sync_(node, this, role, events) {
   Reset();
   flow_status(0)->whole.store(true);  // the placeholder that serves while the data is being loaded
 }

@@ -27,7 +27,7 @@ class RedisLink {
   };
 
   // The connection is authenticated, and no reply is outstanding.
-  virtual void Attach(std::unique_ptr<FlowChannel> channel, Callbacks callbacks) = 0;
+  virtual void Attach(std::unique_ptr<FlowChannel> channel, const Upstream& primary, Callbacks callbacks) = 0;
   // Closes the connection without a callback, and cancels a full synchronization.
   virtual void Detach() = 0;
   // The data is about to change by other means, so the next synchronization must be a full one.

@@ -31,7 +31,7 @@ Staging SnapshotIntake::PlanStaging() const {
 FullSync::Offer SnapshotIntake::OfferOf(Staging staging) const {
   const flow::Link& link = *context_.link;
   FullSync::Offer offer{.shard = link.shard, .staging = staging};
-  if (!link.fetches()) offer.origin = {link.upstream.shard_id, link.upstream.id, link.run_id, {}};
+  if (!link.fetches()) offer.origin = {link.upstream.shard_id, link.upstream.name(), link.run_id, {}};
   return offer;
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/replication/loop_replication.h"
+#include "storage/folder/ownership.h"
 #include "storage/log/record_log.h"
 
 namespace skein::node {
@@ -30,7 +31,13 @@ void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis
       if (host->log() != nullptr) histories[host->index] = host->log()->history();
     }
   });
-  if (!node_->config()->cluster_enabled) return;
+  if (const ConfigPtr config = node_->config(); !config->cluster_enabled) {
+    // Standalone servers can share a directory if their data files have different names.
+    const std::string path = storage::JoinPath(options.dir, config->dbfilename + ".origin");
+    copy_->origins().Set(0, origin_file_.Load(options, path, histories).front());
+    if (!config->replicaof.empty()) copy_->origins().SetSource(config->replicaof[0] + ":" + config->replicaof[1]);
+    return;
+  }
   const bool wanted = node_->config()->write_commit == WriteCommit::kQuorum || (quorum && node_->data().logged());
   if (!memory_.Load(options, quorum) && wanted) folder_id_.Load(options);
   std::vector<storage::Lsn> ends(node_->shard_count());
@@ -39,7 +46,8 @@ void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis
   if (node_->data().report().restored ||
       std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
     copy_->origins().SetLoadedSnapshot(snapshot_ms);
-  std::vector<DataOrigin> origins = origin_file_.Load(options, histories);
+  std::vector<DataOrigin> origins =
+      origin_file_.Load(options, storage::NodeFilePath(options, "data-origin"), histories);
   for (uint32_t shard = 0; shard < origins.size(); ++shard) copy_->origins().Set(shard, std::move(origins[shard]));
 }
 
@@ -60,6 +68,13 @@ void CopyFiles::UpdateOrigins(const bus::Topology& topology) {
     for (DataOrigin& origin : origins) origin.current_ms = -kYearMs;
   }
   origin_file_.Save(std::move(origins), std::max(kShortestPeriodMs, config->cluster_node_timeout / 2));
+}
+
+void CopyFiles::UpdateStandaloneOrigin() {
+  DataOrigin origin = copy_->origins().Of(0);
+  if (!origin.known() || origin.history.empty() || node_->data().aside()) return;
+  origin.current_ms = 0;  // Only elections need the age, so the file is written only when the origin changes.
+  origin_file_.Save({std::move(origin)}, /*period_ms=*/0);
 }
 
 void CopyFiles::UpdateFolderId(const bus::QuorumStatus& quorum, const role::Role& role) {

@@ -3,20 +3,27 @@
 #include <algorithm>
 #include <cstring>
 
-#include "storage/log/position.h"
+#include "storage/log/history.h"
 
 namespace skein::node {
+namespace {
+
+// An idle primary appends only its reign record and one time record, which has no body.
+bool IsIdleReign(uint64_t bytes) {
+  static const size_t kIdleBytes = storage::EncodeReignRecord({}, 0).size() + storage::kRecordHeaderSize;
+  return bytes <= kIdleBytes;
+}
+
+}  // namespace
 
 bus::copies::LogVersion VersionOf(const std::vector<storage::Reign>& history, storage::Lsn end) {
-  // An idle primary appends only its reign record and one time record, which has no body.
-  static const size_t kIdleBytes = storage::EncodeReignRecord({}, 0).size() + storage::kRecordHeaderSize;
   bus::copies::LogVersion version{.first_epoch = history.empty() ? 0 : history.front().epoch};
   for (auto reign = history.rbegin(); reign != history.rend(); end = reign++->first_lsn) {
     bus::copies::LogVersion::Reign& added = version.reigns.emplace_back();
     std::memcpy(&added.id, reign->id.data(), sizeof added.id);
     added.bytes = end - std::min(end, reign->first_lsn);
     // Neither restarting nor starting from outdated files gives a primary precedence.
-    added.epoch = added.bytes <= kIdleBytes || storage::IsRestored(*reign) ? 0 : reign->epoch;
+    added.epoch = IsIdleReign(added.bytes) || storage::IsRestored(*reign) ? 0 : reign->epoch;
   }
   return version;
 }
@@ -27,7 +34,8 @@ std::optional<Replacement> JudgeByIdentity(const DataOrigin& origin, const Upstr
   if (origin.shard_id != primary.shard_id) return Replacement::kOtherShard;
   // A process keeps its data even if its history starts again, as after CONFIG SET appendonly.
   if (origin.run_id == run_id) return Replacement::kSameData;
-  if (primary.id.empty()) return Replacement::kUnrelated;
+  // The operator has chosen another primary.
+  if (primary.id.empty() && origin.primary_id != primary.name()) return Replacement::kUnrelated;
   return std::nullopt;
 }
 
@@ -39,6 +47,26 @@ Replacement JudgeByHistory(const DataOrigin& origin, const Upstream& primary,
   // A successor is followed, unless its data descends from a later loss. This is asymmetric, so two nodes with
   // unrelated data never take over from each other in turn.
   return BeganAfterLoss(offered, own) ? Replacement::kLastCopy : Replacement::kUnrelated;
+}
+
+storage::LogPosition PositionOfData(storage::LogPosition position) {
+  auto& [end, history] = position;
+  for (; history.size() > 1 && IsIdleReign(end - history.back().first_lsn); history.pop_back())
+    end = history.back().first_lsn;
+  // Only a time record fits into these bytes. A log that ends with any other record is still ahead of one without it.
+  constexpr storage::Lsn kTimeRecord = storage::kRecordHeaderSize;
+  if (!history.empty()) end = std::max(end - kTimeRecord, history.back().first_lsn + storage::kRecordHeaderSize);
+  return position;
+}
+
+bool HasLostRecords(const storage::LogPosition& primary, const storage::LogPosition& replica) {
+  const std::optional<storage::Lsn> common =
+      storage::CommonPoint(primary.history, primary.end, replica.history, replica.end);
+  if (!common.has_value()) return true;
+  if (*common == replica.end) return false;
+  // A promotion raises the epoch. A restart begins a reign that has epoch 0, or is marked as restored.
+  const auto next = std::ranges::find(primary.history, *common, &storage::Reign::first_lsn);
+  return next == primary.history.end() || next->epoch == 0 || storage::IsRestored(*next);
 }
 
 }  // namespace skein::node

@@ -10,6 +10,7 @@
 #include "bus/copies/log_version.h"
 #include "node/replication/recovery/discard_policy.h"
 #include "node/replication/replication.h"
+#include "storage/log/position.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -19,7 +20,7 @@ bus::copies::LogVersion VersionOf(const std::vector<storage::Reign>& history, st
 
 struct DataOrigin {
   std::string shard_id;    // as in CLUSTER MYSHARDID; empty outside a cluster
-  std::string primary_id;  // the node that served the data, which may be this one; empty outside a cluster
+  std::string primary_id;  // the Upstream::name of the node that served the data, which may be this one
   std::string run_id;      // of that node's process
   std::vector<storage::Reign> history;
   int64_t current_ms = 0;  // when the data was last known to be current; CLOCK_MONOTONIC, negative before a reboot
@@ -28,12 +29,18 @@ struct DataOrigin {
   bool known() const { return !run_id.empty(); }
 };
 
-// Classifies a full synchronization from process `run_id` of `primary`. Returns nullopt if JudgeByHistory must decide.
+// Classifies a full synchronization from process `run_id` of `primary`. Returns nullopt if the logs must decide.
 std::optional<Replacement> JudgeByIdentity(const DataOrigin& origin, const Upstream& primary,
                                            const std::string& run_id);
-// Judges the remaining cases. `history` is the primary's.
+// Judges the remaining cases in a cluster. `history` is the primary's.
 Replacement JudgeByHistory(const DataOrigin& origin, const Upstream& primary,
                            const std::vector<storage::Reign>& history);
+
+// Moves a position back over the reign and time records at the end of the log. Another log that reaches the result
+// lacks no write.
+storage::LogPosition PositionOfData(storage::LogPosition position);
+// Whether a standalone primary lacks records that its replica has, other than by the promotion of a lagging node.
+bool HasLostRecords(const storage::LogPosition& primary, const storage::LogPosition& replica);
 
 }  // namespace skein::node
 

@@ -71,5 +71,26 @@ TEST(OriginFile, IsIgnoredIfItIsTruncatedOrDescribesOtherLogs) {
   }
 }
 
+TEST(DataOrigin, AStandalonePrimaryHasLostRecordsUnlessItWasPromoted) {
+  const storage::Reign first = storage::NewReign(0, 0);
+  const storage::LogPosition replica{1000, {first}};
+  EXPECT_FALSE(HasLostRecords({2000, {first, storage::NewReign(0, 1000)}}, replica));
+  EXPECT_FALSE(HasLostRecords({2000, {first, storage::NewReign(1, 900)}}, replica));
+  EXPECT_TRUE(HasLostRecords({2000, {first, storage::NewReign(0, 900)}}, replica));
+  EXPECT_TRUE(HasLostRecords({2000, {first, storage::NewRestoredReign(1, 900)}}, replica));
+  EXPECT_TRUE(HasLostRecords({2000, {storage::NewReign(0, 0)}}, replica));
+  EXPECT_TRUE(HasLostRecords({}, replica));
+}
+
+TEST(DataOrigin, RecordsWithoutDataAreNoLoss) {
+  const storage::Reign first = storage::NewReign(0, 0), idle = storage::NewRestoredReign(1, 1000);
+  const storage::LogPosition primary{2000, {first, storage::NewRestoredReign(1, 1000)}};
+  const storage::Lsn time = storage::kRecordHeaderSize, reign = storage::EncodeReignRecord(idle, 0).size();
+  EXPECT_FALSE(HasLostRecords(primary, PositionOfData({1000 + time, {first}})));
+  EXPECT_TRUE(HasLostRecords(primary, PositionOfData({1000 + time + 1, {first}})));
+  EXPECT_FALSE(HasLostRecords(primary, PositionOfData({1000 + reign + time, {first, idle}})));
+  EXPECT_TRUE(HasLostRecords(primary, PositionOfData({1000 + reign + time + 1, {first, idle}})));
+}
+
 }  // namespace
 }  // namespace skein::node

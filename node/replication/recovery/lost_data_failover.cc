@@ -36,6 +36,7 @@ void LostDataFailover::Tick() {
   if (now < next_ms_) return;
   next_ms_ = now + kFailoverAgainMs;
   const ConfigPtr config = node_->config();
+  if (!config->cluster_enabled) return ReportStandalone();
   // The keys stay until a full synchronization replaces them, which only the primary of the current term can offer.
   if (config->write_commit == WriteCommit::kQuorumMemory && config->cluster_replace_lost_shards &&
       ShardRestartedWithoutThisCopy(*node_->topology())) {
@@ -80,6 +81,21 @@ void LostDataFailover::Report(const std::string& obstacle) {
               "To discard this copy, run CLUSTER REPLICATE " +
               topology->nodes[primary].id();
   }
+  SetStatus(std::move(status));
+}
+
+void LostDataFailover::ReportStandalone() {
+  const std::optional<Upstream> primary = role_->get()->primary;
+  if (!primary.has_value()) return;
+  SetStatus(
+      "the primary has restarted, and may lack writes that this replica has; this replica keeps its copy and does not "
+      "replicate. To keep this copy, run REPLICAOF NO ONE here and make the primary a replica of this node, which "
+      "discards the primary's writes since its restart. To discard this copy, run REPLICAOF NO ONE and then "
+      "REPLICAOF " +
+      primary->host + " " + std::to_string(primary->port) + " here");
+}
+
+void LostDataFailover::SetStatus(std::string status) {
   const storage::MutexLock lock(&mutex_);
   LOG_IF(WARNING, status != status_) << status;
   status_ = std::move(status);

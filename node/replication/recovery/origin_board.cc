@@ -11,12 +11,31 @@ namespace skein::node {
 void OriginBoard::Reset(uint32_t shards) {
   const storage::MutexLock lock(&mutex_);
   entries_.assign(shards, {});
+  UpdateLacksCopy();
 }
 
 void OriginBoard::Set(uint32_t shard, DataOrigin origin) {
   const storage::MutexLock lock(&mutex_);
   entries_[shard].origin = std::move(origin);
   entries_[shard].shared.reset();
+  UpdateLacksCopy();
+}
+
+void OriginBoard::SetSource(std::optional<std::string> source) {
+  const storage::MutexLock lock(&mutex_);
+  source_ = std::move(source);
+  UpdateLacksCopy();
+}
+
+void OriginBoard::UpdateLacksCopy() {
+  bool lacks = false;
+  for (const Entry& entry : entries_) {
+    const DataOrigin& origin = entry.origin;
+    const std::string& from = origin.shard_id.empty() ? origin.primary_id : origin.shard_id;
+    lacks |= source_.has_value() && (!origin.known() || from != *source_);
+  }
+  // All loops read its cache line.
+  if (lacks != lacks_copy_->load()) lacks_copy_->store(lacks);
 }
 
 void OriginBoard::SetOutdated(uint32_t shard, storage::Lsn shared) {
@@ -31,10 +50,10 @@ storage::Lsn OriginBoard::RankOf(uint32_t shard, storage::Lsn end) const {
 
 void OriginBoard::NoteKeys(const storage::Shard& shard) {
   if (shard.loading()) return;
-  bool any = false;
-  for (const uint32_t db : shard.database_ids()) any = any || shard.KeyCount(db) != 0;
+  uint64_t keys = 0;
+  for (const uint32_t db : shard.database_ids()) keys += shard.KeyCount(db);
   const storage::MutexLock lock(&mutex_);
-  entries_[shard.index()].has_keys = any;
+  entries_[shard.index()].keys = keys;
 }
 
 void OriginBoard::SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms) {
@@ -87,6 +106,13 @@ void OriginBoard::Forget() {
     entry.origin = {};
     entry.refusing = false;
   }
+  UpdateLacksCopy();
+}
+
+void OriginBoard::ForgetPrimary() {
+  const storage::MutexLock lock(&mutex_);
+  for (Entry& entry : entries_) entry.origin.primary_id.clear();
+  UpdateLacksCopy();
 }
 
 DataOrigin OriginBoard::Of(uint32_t shard) const {
@@ -104,9 +130,11 @@ std::vector<DataOrigin> OriginBoard::All() const {
 
 bool OriginBoard::Any(bool Entry::*flag) const { return std::ranges::any_of(entries_, flag); }
 
-bool OriginBoard::has_keys() const {
+uint64_t OriginBoard::keys() const {
   const storage::MutexLock lock(&mutex_);
-  return Any(&Entry::has_keys);
+  uint64_t sum = 0;
+  for (const Entry& entry : entries_) sum += entry.keys;
+  return sum;
 }
 
 bool OriginBoard::shard_has_slots() const {

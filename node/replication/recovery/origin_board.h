@@ -2,6 +2,7 @@
 #ifndef SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_BOARD_H_
 #define SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_BOARD_H_
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -16,6 +17,9 @@ namespace skein::node {
 
 class OriginBoard {
  public:
+  // Keeps `*lacks_copy` up to date; see ShardSet::lacks_copy.
+  explicit OriginBoard(std::atomic<bool>* lacks_copy) : lacks_copy_(lacks_copy) {}
+
   // The node has a new data set, of unknown origin.
   void Reset(uint32_t shards);
   void Set(uint32_t shard, DataOrigin origin);
@@ -31,10 +35,16 @@ class OriginBoard {
   void OnTopology(const bus::Topology& topology);
   // Clears the origins when the operator discards the data, so that a full synchronization may replace it.
   void Forget();
+  // The operator has told this standalone node whom to follow, and so accepts whatever data that primary has.
+  void ForgetPrimary();
+  // Says whose data this node is meant to hold: the ID of a cluster's shard, or the name of a standalone primary.
+  // nullopt means that the node is not a replica.
+  void SetSource(std::optional<std::string> source);
 
   DataOrigin Of(uint32_t shard) const;
   std::vector<DataOrigin> All() const;
-  bool has_keys() const;
+  uint64_t keys() const;
+  bool has_keys() const { return keys() != 0; }
   bool shard_has_slots() const;
   // Whether any flow refuses a full synchronization.
   bool refusing() const;
@@ -52,13 +62,17 @@ class OriginBoard {
  private:
   struct Entry {
     DataOrigin origin;
-    bool has_keys = false, refusing = false;
+    uint64_t keys = 0;
+    bool refusing = false;
     storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
     std::optional<storage::Lsn> shared;   // see SetOutdated
   };
   bool Any(bool Entry::*flag) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void UpdateLacksCopy() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
+  std::atomic<bool>* const lacks_copy_;
   mutable storage::Mutex mutex_;
+  std::optional<std::string> source_ ABSL_GUARDED_BY(mutex_);
   std::vector<Entry> entries_ ABSL_GUARDED_BY(mutex_);  // by storage shard
   std::string my_id_ ABSL_GUARDED_BY(mutex_), shard_id_ ABSL_GUARDED_BY(mutex_);
   storage::UnixMillis loaded_snapshot_ms_ ABSL_GUARDED_BY(mutex_) = 0;

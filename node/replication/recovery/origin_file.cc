@@ -9,7 +9,6 @@
 #include "glog/logging.h"
 #include "node/util/clock.h"
 #include "storage/folder/layout.h"
-#include "storage/folder/ownership.h"
 
 namespace skein::node {
 namespace {
@@ -60,13 +59,14 @@ std::vector<DataOrigin> DecodeOrigins(std::string_view text, const std::vector<s
   return origins;
 }
 
-std::vector<DataOrigin> OriginFile::Load(const storage::DataSetOptions& options,
+std::vector<DataOrigin> OriginFile::Load(const storage::DataSetOptions& options, const std::string& path,
                                          const std::vector<std::vector<storage::Reign>>& histories) {
   fs_ = storage::FileSystemOf(options);
-  path_ = storage::NodeFilePath(options, "data-origin");
+  path_ = path;
   const absl::StatusOr<std::string> text = fs_->ReadFile(path_, kMaxOriginFileSize);
   LOG_IF(WARNING, !text.ok() && !absl::IsNotFound(text.status()))
-      << text.status().message() << "; as a replica, this node cannot be elected until it has reached its primary";
+      << text.status().message()
+      << "; as a replica, this node serves no reads and cannot be elected until it has reached its primary";
   return DecodeOrigins(text.value_or(""), histories, UnixOffsetMs());
 }
 
@@ -93,7 +93,7 @@ void OriginFile::StartWriter() {
   if (stopped_ || !pending_.has_value() || thread_.joinable() || !start_retry_.Due()) return;
   const absl::Status started = thread_.Start("data-origin", [this] { Run(); });
   if (started.ok()) return;
-  LOG(WARNING) << started.message() << "; until then, a crash may leave this node unable to be elected";
+  LOG(WARNING) << started.message() << "; until then, a crash may leave this node unable to serve reads or be elected";
   start_retry_.OnFailure(storage::kThreadRetry);
 }
 
@@ -120,7 +120,8 @@ void OriginFile::Run() {
     }
     const absl::Status status = fs_->ReplaceFile(path_, text);
     LOG_IF(WARNING, !status.ok() && !failing)
-        << status.message() << "; until this file can be written, a restart may leave this node unable to be elected";
+        << status.message()
+        << "; until this file can be written, a restart may leave this node unable to serve reads or be elected";
     failing = !status.ok();
   }
 }

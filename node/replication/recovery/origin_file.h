@@ -1,4 +1,4 @@
-// `<dir>/data-origin`, which preserves the origins of the data across a restart. README.md has the format.
+// The file in `dir` that preserves the origins of the data across a restart. README.md has the format.
 #ifndef SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_
 #define SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_
 
@@ -30,7 +30,7 @@ class OriginFile {
   OriginFile& operator=(const OriginFile&) = delete;
 
   // Once, before Save. Waits for the disk. A missing or damaged file gives unknown origins.
-  std::vector<DataOrigin> Load(const storage::DataSetOptions& options,
+  std::vector<DataOrigin> Load(const storage::DataSetOptions& options, const std::string& path,
                                const std::vector<std::vector<storage::Reign>>& histories);
   // Loop 0. Writes in the background: at once if an origin has changed, and every `period_ms` if only its time has.
   void Save(std::vector<DataOrigin> origins, int64_t period_ms);

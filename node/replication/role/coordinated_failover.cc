@@ -106,7 +106,7 @@ void CoordinatedFailover::Dial() {
   };
   callbacks.state = [](FlowState) {};
   callbacks.failed = [this](FlowDial::Reason reason, const std::string& why) { OnDialFailed(reason, why); };
-  callbacks.answered = [this](const FlowDial::Answered&) { FollowTarget(); };
+  callbacks.answered = [this](const FlowDial::Answered& reply) { FollowTarget(reply.answer.primary_id); };
   attempt_->dialled_ms = ReadMonoMs();
   attempt_->dial = std::make_unique<FlowDial>(&node_->flows_of(0), attempt_->target, std::move(callbacks));
   attempt_->dial->Start();
@@ -137,10 +137,12 @@ void CoordinatedFailover::Tick() {
   }
 }
 
-void CoordinatedFailover::FollowTarget() {
+void CoordinatedFailover::FollowTarget(const std::string& run_id) {
   const Upstream target = std::exchange(attempt_, nullptr)->target;
   LOG(INFO) << "FAILOVER: " << target.host << ":" << target.port << " has taken over";
   node_->settings().SetReplicaOf({target.host, std::to_string(target.port)});
+  // The target continues this node's data, so reads are served while the link is established.
+  copy_->origins().Set(0, {{}, target.name(), run_id, {}, ReadMonoMs()});
   node_->replication()->Follow(target);
   // Queued behind Follow, so that every loop rejects writes before the paused clients continue.
   node_->Post(0, [this](LoopReplication&) { ResumeWrites(); });

@@ -22,7 +22,7 @@ namespace skein::node {
 
 class CoordinatedFailover {
  public:
-  CoordinatedFailover(ReplicationHost* node, const LocalCopy* copy) : node_(node), copy_(copy) {}
+  CoordinatedFailover(ReplicationHost* node, LocalCopy* copy) : node_(node), copy_(copy) {}
 
   // ---- Any thread
   FailoverState state() const { return state_.load(std::memory_order_acquire); }
@@ -59,14 +59,14 @@ class CoordinatedFailover {
   void Advance();
   void Dial();
   void OnDialFailed(FlowDial::Reason reason, const std::string& why);
-  void FollowTarget();
+  void FollowTarget(const std::string& run_id);
   void Abort(std::string_view why);
   void ResumeWrites();
   // The replica's side.
   void TakeOver(const LogsyncRequest& request, const Done& done);
 
   ReplicationHost* const node_;
-  const LocalCopy* const copy_;
+  LocalCopy* const copy_;
   std::atomic<FailoverState> state_{FailoverState::kNone};
   std::shared_ptr<Attempt> attempt_;  // null: none, or the roles are being exchanged
   std::string predecessor_;           // run ID of the primary that this node last took over from

@@ -46,6 +46,8 @@ void RoleDriver::Handle(const role::Event& event) {
     storage::KillPoint("ask.ended");
   }
   if (before->following() && !role.following()) replicas_->Expect(before->restarted ? asked_ms_ : std::nullopt);
+  if (!config->cluster_enabled && (role.primary.has_value() || !role.following()))
+    copy_->origins().SetSource(role.primary.has_value() ? std::optional(role.primary->name()) : std::nullopt);
   status_->Set(role);
   UpdateGuard();
   for (const role::Effect& effect : step.effects) std::visit([this](const auto& one) { this->Do(one); }, effect);

@@ -85,18 +85,19 @@ bool FlowSender::OnFrame(const Frame& frame) {
   if (ack.durable == 0) durable_ = 0;  // it may have disabled its AOF
   const bool was_in_step = in_step_;
   const storage::Lsn received = std::min(ack.received, sent);
-  seat_.Acknowledge(received, std::min(ack.durable, sent), heard_ms_);
   if (backlog() == source_) {
-    if (quorum_.has_value()) {
-      const storage::Lsn confirmed = std::min(ack.confirmed(), sent);
-      CHECK(cursor_ == nullptr || cursor_->detached() || confirmed <= source_->end())
-          << "a copy confirms more than the log has";
-      quorum_->OnDurable(confirmed);
-      quorum_->Watch(host_->end(), heard_ms_);
-    }
     in_step_ |= received + kInStepBytes >= host_->end();
     // One that is there but takes nothing, as its disk is full, is not waited for.
     if (in_step_ && (received > received_ || received >= host_->end())) seat_.KeepStep(heard_ms_);
+  }
+  // After KeepStep, because this makes INFO show the replica as online.
+  seat_.Acknowledge(received, std::min(ack.durable, sent), heard_ms_);
+  if (backlog() == source_ && quorum_.has_value()) {
+    const storage::Lsn confirmed = std::min(ack.confirmed(), sent);
+    CHECK(cursor_ == nullptr || cursor_->detached() || confirmed <= source_->end())
+        << "a copy confirms more than the log has";
+    quorum_->OnDurable(confirmed);
+    quorum_->Watch(host_->end(), heard_ms_);
   }
   if ((received_ == 0 && received != 0) || in_step_ != was_in_step) loop_->events().OnFlowChanged();
   received_ = std::max(received_, received);

@@ -27,7 +27,10 @@ void FlowSender::UpdateSendLimit() {
 }
 
 uint64_t FlowSender::Sendable() const {
-  return std::min(cursor_->lag(), send_limit_ - std::min(send_limit_, cursor_->lsn()));
+  // In this order, because a message is queued before the records that follow it are appended.
+  const uint64_t lag = cursor_->lag();
+  const storage::Lsn limit = std::min(send_limit_, messages_.due_at());
+  return std::min(lag, limit - std::min(limit, cursor_->lsn()));
 }
 
 void FlowSender::ReportCommit(std::string* out) {

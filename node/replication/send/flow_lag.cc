@@ -85,13 +85,7 @@ void FlowSender::BeginSpill() {
 }
 
 void FlowSender::BeginRerun() {
-  while (frame_left_ != 0) {
-    iovec piece;
-    cursor_->Peek(&piece, 1, frame_left_);
-    pending_.append(static_cast<const char*>(piece.iov_base), piece.iov_len);
-    frame_left_ -= piece.iov_len;
-    cursor_->Skip(piece.iov_len);
-  }
+  CopyOpenFrame();
   rerun_ = true;
   rerun_from_ = cursor_->lsn();
   seat_.SetStage(AckBoard::Stage::kSending);

@@ -9,6 +9,7 @@
 
 #include "glog/logging.h"
 #include "node/api/refusals.h"
+#include "node/config/check.h"
 #include "node/net/connections.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/send/database_check.h"
@@ -45,7 +46,13 @@ NewFlow DetachFlow(const Call& call) {
 
 FlowSender::FlowSender(LoopReplication* loop, ShardHost* host, NewFlow flow, AckBoard::Seat seat, uint64_t id,
                        Counts* counts)
-    : loop_(loop), host_(host), flow_(std::move(flow)), seat_(std::move(seat)), id_(id), counts_(counts) {
+    : loop_(loop),
+      host_(host),
+      flow_(std::move(flow)),
+      seat_(std::move(seat)),
+      id_(id),
+      counts_(counts),
+      messages_(loop->index()) {
   heard_ms_ = sent_ms_ = loop_->now_mono_ms();
   NoteMembership();
 }
@@ -116,6 +123,7 @@ void FlowSender::Start() {
       answer.history = following ? log->history() : ClaimedHistory();
     }
     answer.follows = *follows;
+    answer.transient = !loop_->config().appendonly && EffectiveSave(loop_->config()).empty();
     answer.primary_id = loop_->node().replication_id();
     Answer(answer);
     storage::KillPoint("flow.told");
@@ -142,6 +150,9 @@ void FlowSender::Start() {
   // What has been appended is in the backlog from here on.
   log->Kick();
   const LogsyncRequest& r = flow_.request;
+  // The members of a cluster get messages over the bus. Any other replica has only one storage shard.
+  if (r.version >= kMessagesFlowVersion && r.shards == 1 && (!config.cluster_enabled || external_))
+    gets_messages_ = loop_->locks()->outbox().broker().followers().Register(&messages_);
   if (r.history.empty()) seat_.LeaveStep();  // it has no data to be elected with
   constexpr storage::Lsn kNowhere = ~storage::Lsn{0};
   const storage::Lsn common =
@@ -322,8 +333,8 @@ void FlowSender::GoOnline() {
   over_soft_since_ = 0;
   heard_ms_ = loop_->now_mono_ms();
   seat_.SetStage(AckBoard::Stage::kOnline);
-  // It counts from its first acknowledgement.
-  if (loop_->config().min_replicas_to_write != 0) asked_.received = std::max(asked_.received, cursor_->lsn());
+  // The replica counts as online, and for min-replicas-to-write, from its first acknowledgement.
+  asked_.received = std::max(asked_.received, cursor_->lsn());
   ask_due_ = asked_ != AckPayload{};
   if (quorum_.has_value()) quorum_->SetConnected(true);
   Probe(loop_->node().shards().copies().last_probe());
@@ -338,7 +349,41 @@ void FlowSender::GoOnline() {
 bool FlowSender::drained() const {
   return closed_ || (online_ && pending_.empty() && later_.empty() && !ask_due_ &&
                      !(quorum_.has_value() && quorum_->probe_due()) && frame_left_ == 0 && Sendable() == 0 &&
-                     !hints_.Due(cursor_->lsn()));
+                     !hints_.Due(cursor_->lsn()) && messages_.due_at() > cursor_->lsn());
+}
+
+void FlowSender::OpenFrame(uint64_t bytes) {
+  iovec pieces[kPieces];
+  const size_t n = cursor_->Peek(pieces, kPieces, std::min(bytes, kFrameBytes));
+  for (size_t i = 0; i < n; ++i) frame_left_ += pieces[i].iov_len;
+  char head[kRecordsHeadSize];
+  EncodeRecordsHead(cursor_->lsn(), pieces, n, head);
+  pending_.append(head, sizeof head);
+}
+
+void FlowSender::CopyOpenFrame() {
+  while (frame_left_ != 0) {
+    iovec piece;
+    cursor_->Peek(&piece, 1, frame_left_);
+    pending_.append(static_cast<const char*>(piece.iov_base), piece.iov_len);
+    frame_left_ -= piece.iov_len;
+    cursor_->Skip(piece.iov_len);
+  }
+}
+
+void FlowSender::AddMessages() {
+  // Copying this much costs less than a system call for each message.
+  constexpr uint64_t kCopiedBytes = 16u << 10;
+  while (pending_.size() < kFrameBytes && messages_.due_at() != MessageQueue::kNever) {
+    if (messages_.due_at() <= cursor_->lsn()) {
+      pending_ += messages_.Pop();
+      continue;
+    }
+    const uint64_t before_message = Sendable();
+    if (before_message == 0 || before_message > kCopiedBytes) return;
+    OpenFrame(before_message);
+    CopyOpenFrame();
+  }
 }
 
 void FlowSender::Send() {
@@ -356,16 +401,11 @@ void FlowSender::Send() {
       if (std::exchange(ask_due_, false)) pending_ += EncodeAck(FrameType::kAsk, asked_);
       if (quorum_.has_value() && quorum_->probe_due()) pending_ += quorum_->TakeProbe();
       while (!rerun_ && pending_.size() < kFrameBytes && hints_.Due(cursor_->lsn())) pending_ += *hints_.Pop();
+      if (!rerun_) AddMessages();
       const uint64_t sendable = rerun_ ? 0 : Sendable();
       // It takes no packet of its own, except from Tick.
       if (sendable != 0 || !pending_.empty()) ReportCommit(&pending_);
-      if (sendable != 0) {
-        const size_t n = cursor_->Peek(pieces, kPieces, std::min(sendable, kFrameBytes));
-        for (size_t i = 0; i < n; ++i) frame_left_ += pieces[i].iov_len;
-        char head[kRecordsHeadSize];
-        EncodeRecordsHead(cursor_->lsn(), pieces, n, head);
-        pending_.append(head, sizeof head);
-      }
+      if (sendable != 0) OpenFrame(sendable);
     }
     if (pending_.empty() && frame_left_ == 0) break;
     size_t count = 0;
@@ -478,6 +518,7 @@ void FlowSender::Close(std::string_view why) {
   }
   seat_ = AckBoard::Seat();
   flow_.admission = Admission();
+  gets_messages_.reset();
   cursor_.reset();
   online_ = false;
   watch_.Close();

@@ -19,6 +19,7 @@
 #include "node/replication/send/flow_spill.h"
 #include "node/replication/send/flow_streamer.h"
 #include "node/replication/send/hint_queue.h"
+#include "node/replication/send/message_queue.h"
 #include "node/replication/send/quorum_flow.h"
 #include "node/replication/wire/flow_channel.h"
 #include "node/replication/wire/flow_frame.h"
@@ -124,6 +125,12 @@ class FlowSender {
   void FullSync();
   void StartStreamer(bool records, storage::Lsn from, storage::Lsn to, std::string head);
   void GoOnline();
+  // Appends the head of a frame with at most `bytes` of the log to `pending_`.
+  void OpenFrame(uint64_t bytes);
+  // Moves the rest of the open frame to `pending_`.
+  void CopyOpenFrame();
+  // Appends the Pub/Sub messages that are due to `pending_`, with the records between them if those are short.
+  void AddMessages();
   void Watch();
   void OnReady(int events);
   void Read();
@@ -186,6 +193,8 @@ class FlowSender {
   storage::Lsn received_ = 0, durable_ = 0;  // acknowledged
   std::optional<QuorumFlow> quorum_;
   HintQueue hints_;
+  MessageQueue messages_;
+  Followers::Registration gets_messages_;
   bool external_ = false;  // the replica is not a node of this cluster
   storage::Lsn send_limit_ = 0, reported_ = 0;
 };

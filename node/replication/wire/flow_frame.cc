@@ -25,6 +25,7 @@ bool Known(uint8_t type) {
     case FrameType::kPing:
     case FrameType::kAsk:
     case FrameType::kCommitted:
+    case FrameType::kMessages:
     case FrameType::kAck:
     case FrameType::kProbe:
     case FrameType::kUseHints:

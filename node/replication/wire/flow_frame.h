@@ -25,6 +25,7 @@ enum class FrameType : uint8_t {
   kProbe = 6,        // a number, to be repeated by kProbeAnswer
   kUseHints = 7,     // see storage/shard/use_hints.h
   kCommitted = 9,    // the commit point, encoded like a probe
+  kMessages = 10,    // the next bytes of the stream of Pub/Sub messages
   // From the replica
   kAck = 16,          // received, durable
   kProbeAnswer = 17,  // the number of the last probe
@@ -36,6 +37,10 @@ inline constexpr size_t kFrameHeaderSize = 16;
 // No payload is longer.
 inline constexpr size_t kMaxFramePayload = 4u << 20;
 inline constexpr size_t kMaxEndText = 512;
+// In the stream of kMessages frames, this command gives the number of the next message.
+inline constexpr std::string_view kNextMessage = "NEXT";
+// A message whose channel and text are longer than this is not sent.
+inline constexpr size_t kMaxRelayedBytes = size_t{1} << 30;
 
 struct FrameHeader {
   FrameType type = FrameType::kEnd;

@@ -11,6 +11,7 @@ namespace {
 
 constexpr size_t kWords = 10;
 constexpr size_t kMaxAddress = 256;
+constexpr std::string_view kTransientSuffix = " transient";
 // What a manifest can say.
 constexpr uint64_t kMaxShards = 1024, kMaxDatabases = storage::kWholeDatabase - 1;
 
@@ -142,6 +143,7 @@ std::string EncodeAnswer(const LogsyncAnswer& a) {
   if (a.kind == LogsyncAnswer::Kind::kKnows) {
     absl::StrAppend(&line, " ", a.end, " ", HistoryText(a.history), " ", a.follows.empty() ? "-" : a.follows);
     if (a.version >= kNodeIdFlowVersion && a.snapshot_ms != 0) absl::StrAppend(&line, " ", a.snapshot_ms);
+    if (a.version >= kMessagesFlowVersion && a.transient) line += kTransientSuffix;
   }
   return line;
 }
@@ -172,6 +174,8 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
     if (!Number(TakeUntil(&line, ' '), &a.shards, kMaxShards) || a.shards == 0) return bad();
     if (!Number(line, &a.databases, kMaxDatabases) || a.databases == 0) return bad();
   } else if (a.kind == LogsyncAnswer::Kind::kKnows) {
+    a.transient = a.version >= kMessagesFlowVersion && line.ends_with(kTransientSuffix);
+    if (a.transient) line.remove_suffix(kTransientSuffix.size());
     if (!Number(TakeUntil(&line, ' '), &a.end)) return bad();
     const std::string_view history = TakeUntil(&line, ' ');
     if (history.empty() || !ParseHistory(history, &a.history)) return bad();

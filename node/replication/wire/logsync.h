@@ -20,7 +20,7 @@
 
 namespace skein::node {
 
-inline constexpr uint32_t kFlowVersion = 8;
+inline constexpr uint32_t kFlowVersion = 9;
 inline constexpr uint32_t kOldestFlowVersion = 1;
 // From this version on, a member of a cluster identifies itself by its node ID.
 inline constexpr uint32_t kNodeIdFlowVersion = 4;
@@ -30,9 +30,11 @@ inline constexpr uint32_t kSavedPositionFlowVersion = 6;
 inline constexpr uint32_t kCommitFlowVersion = 7;
 // From this version on, a replica accepts use hints.
 inline constexpr uint32_t kUseHintsFlowVersion = 6;
+// From this version on, a replica accepts Pub/Sub messages, and is told whether its primary is transient.
+inline constexpr uint32_t kMessagesFlowVersion = 9;
 // The highest record level (storage/log/effect.h) that a replica of this version can read.
 inline uint8_t LevelOf(uint32_t flow_version) {
-  static_assert(storage::kEffectLevel == 6, "a new level needs a new flow version; versions 3 and 4 read level 2");
+  static_assert(storage::kEffectLevel == 6, "a new level needs a new flow version; version 9 reads level 6, like 8");
   if (flow_version >= 5) return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 2, storage::kEffectLevel));
   return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 1, 2));
 }
@@ -85,6 +87,7 @@ struct LogsyncAnswer {
   std::string follows;  // kKnows: the node in the cluster that it follows, 40 hex digits; empty: none
   // kKnows, from version 4: when the RDB file was saved from which the node started without a history; 0: none.
   storage::UnixMillis snapshot_ms = 0;
+  bool transient = false;  // kKnows, from version 9: the node has neither an AOF nor save points
   std::string primary_id;  // 40 hex digits
 };
 // A line without its end, as a status reply holds it.

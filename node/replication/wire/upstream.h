@@ -18,6 +18,9 @@ struct Upstream {
   std::string shard_id = {};    // likewise
   uint64_t term = 0, copy = 0;  // see LogsyncRequest
 
+  std::string address() const { return host + ":" + std::to_string(port); }
+  // What identifies the node across its restarts. Outside a cluster, there is only the address that the operator gave.
+  std::string name() const { return id.empty() ? address() : id; }
   bool operator==(const Upstream&) const = default;
 };
 

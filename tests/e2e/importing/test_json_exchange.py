@@ -286,12 +286,20 @@ def sent_to_replica(node: harness.Node, commands: list[Command], valkey: bool) -
             connection.sendall(resp.encode("REPLCONF", *words))
             assert stream.readline() == b"+OK\r\n"
         connection.sendall(resp.encode("PSYNC", "?", -1))
-        stream.read(int(next(line for line in stream if line.startswith(b"$"))[1:]))
-        connection.sendall(resp.encode("REPLCONF", "ACK", 0))
+        offset = int(next(line for line in stream if line.startswith(b"+FULLRESYNC")).split()[2])
+        stream.read(int(stream.readline()[1:]))
         for command in [*commands, ["SET", "end", 1]]:
             node.call(*command)
-        changes = iter(lambda: read_change(stream), [b"SET", b"end", b"1"])
-        return [change for change in changes if change[0] not in (b"SELECT", b"PING")]
+        changes = []
+        for change in iter(lambda: read_change(stream), [b"SET", b"end", b"1"]):
+            offset += len(resp.encode(*change))
+            if change[0] == b"REPLCONF":
+                connection.sendall(resp.encode("REPLCONF", "ACK", offset))
+            elif change[0] == b"JSON.TYPE":  # The node is asking for the module.
+                changes.clear()
+            elif change[0] not in (b"SELECT", b"PING"):
+                changes.append(change)
+        return changes[1:]  # without the EXEC that ends the question
 
 
 @pytest.mark.core

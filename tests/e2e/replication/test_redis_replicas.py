@@ -214,6 +214,60 @@ def test_a_replica_logs_in_over_tls(make_node: Make, tmp_path: pathlib.Path, pee
         random_writes.assert_same(node, replica)
 
 
+MODULE_WRITES = {"ReJSON": ("JSON.SET", "order", "$", "{}"), "bf": ("BF.ADD", "order", "item")}
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("module", MODULE_WRITES)
+@pytest.mark.parametrize("peer", random_writes.PEERS)
+def test_a_replica_without_a_module_is_not_in_sync(make_node: Make, tmp_path: pathlib.Path, peer: str,
+                                                   module: str) -> None:
+    node = start(make_node, rdb_dialect=peer.split("-")[0])  # It decides how a Bloom filter hashes.
+    node.call("SET", "earlier", 1)
+    with launcher.Server(random_writes.binary(peer), tmp_path / peer, replicaof=("127.0.0.1", node.port)) as replica:
+        await_caught_up(node, replica)
+        typed_keys.call_all(node, [list(MODULE_WRITES[module]), ["SET", "later", 1]])
+
+        def refused_twice() -> bool:  # in the stream, and then in the snapshot
+            assert (state(node).get("state"), state(node).get("pending_bytes")) != ("online", "0")
+            return node.log_text().count("it lacks the %s module" % module) >= 2
+
+        node.await_condition(refused_twice, "does not refuse the replica")
+        assert "order" in node.info("replication")["sync_last_refusal"]
+        assert replica.info("replication")["master_link_status"] == "down" and replica.call("KEYS", "*") == [b"earlier"]
+        assert node.call("WAIT", 1, 1) == 0 and node.call("ROLE")[2] == []
+        node.call("DEL", "order")
+        await_caught_up(node, replica)
+        assert replica.call("GET", "later") == b"1"
+
+
+@pytest.mark.parametrize("peer", random_writes.PEERS)
+def test_a_replica_that_cannot_load_a_module_value_is_never_online(make_node: Make, tmp_path: pathlib.Path,
+                                                                   peer: str) -> None:
+    node = start(make_node)
+    with launcher.Server(random_writes.binary(peer), tmp_path / peer) as replica:
+        node.call(*MODULE_WRITES["ReJSON"])
+        replica.call("REPLICAOF", "127.0.0.1", node.port)
+
+        def failed() -> bool:
+            assert state(node).get("state") != "online"
+            return "ReJSON-RL" in replica.log_text() and not state(node)
+
+        node.await_condition(failed, "keeps the replica")
+
+
+@pytest.mark.parametrize("peer", random_writes.PEERS)
+def test_a_replica_that_has_the_commands_of_a_module_stays_connected(make_node: Make, follow: Follow,
+                                                                     peer: str) -> None:
+    node = start(make_node)
+    # The renamed commands stand in for the module.
+    replica = follow(peer, node, rename_command=("TYPE", "JSON.TYPE", "--rename-command", "HSET", "JSON.SET"))
+    await_caught_up(node, replica)
+    node.call(*MODULE_WRITES["ReJSON"])
+    await_caught_up(node, replica)
+    assert replica.call("KEYS", "*") == [b"order"] and full_syncs(node) == 1
+
+
 def handshake(node: harness.Node, *options: str) -> BinaryIO:
     with socket.create_connection(("127.0.0.1", node.port), 10) as connection:
         connection.sendall(resp.encode("REPLCONF", "listening-port", 1, *options))

@@ -1,0 +1,41 @@
+// What a Redis or Valkey primary says about itself before PSYNC, and whether its data may replace the copy that this
+// node has from an earlier process at the same address. No I/O.
+#ifndef SKEIN_NODE_FROM_REDIS_PRIMARY_FACTS_H_
+#define SKEIN_NODE_FROM_REDIS_PRIMARY_FACTS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "node/resp/psync_header.h"
+
+namespace skein::node {
+
+// The members keep their defaults if the primary refuses the commands.
+struct PrimaryFacts {
+  std::string run_id = {};
+  RedisPosition previous = {};  // how far its data follows the history before its present one
+  uint64_t keys = 0;
+  bool loading = false, has_aof = false;
+  bool transient = false;  // it has neither an AOF nor save points
+};
+
+// The encoded commands that ask for the facts.
+std::string FactsRequest();
+// Removes the replies to those commands from `in`. Returns nullopt if they are incomplete, and an error if they are
+// malformed or too long.
+absl::StatusOr<std::optional<PrimaryFacts>> TakeFacts(std::string_view* in);
+
+struct CopyFacts {
+  RedisPosition position = {};  // unknown after a restart of this node
+  uint64_t keys = 0;
+  bool refusing = false;  // an earlier attempt has found a loss
+};
+// Whether a restarted primary may lack writes that the copy has.
+bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_FROM_REDIS_PRIMARY_FACTS_H_

@@ -1,0 +1,246 @@
+"""A standalone replica keeps its copy when its primary restarts without writes that the replica has."""
+
+import os
+import re
+import shutil
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from conftest import skein_only
+from support import harness, redis_primary
+from support.lost_data import KEYS, await_following, await_status, write
+from support.replicas import caught_up, follow, linked, replication
+from support.waits import await_that
+
+pytestmark = skein_only
+Make = Callable[..., harness.Node]
+SNAPSHOTS: dict[str, Any] = {"cluster_enabled": "no", "appendonly": "no", "save": "3600 1"}
+AOF: dict[str, Any] = {"cluster_enabled": "no", "appendonly": "yes"}
+TRANSIENT: dict[str, Any] = {"cluster_enabled": "no", "appendonly": "no", "save": ""}
+PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE", "")
+each_redis = pytest.mark.parametrize("kind", redis_primary.BINARIES)
+
+
+def replica_of(make_node: Make, primary: harness.Node, directives: dict[str, Any] = SNAPSHOTS) -> harness.Node:
+    """Writes KEYS keys, and returns a replica that has them."""
+    replica = make_node(replicaof=("127.0.0.1", primary.port), **directives).start()
+    await_following(replica, primary, 0)
+    write(primary)
+    await_following(replica, primary, KEYS)
+    return replica
+
+
+def wipe(node: harness.Node) -> None:
+    node.kill()
+    shutil.rmtree(node.folder / "appendonlydir", ignore_errors=True)
+    (node.folder / "dump.rdb").unlink(missing_ok=True)
+
+
+def await_refusal(replica: harness.Node, keys: int = KEYS) -> str:
+    status = await_status(replica, "keeps its copy")
+    assert replication(replica)["holds_last_copy"] == "1" and not linked(replica)
+    assert replica.call("DBSIZE") == keys and status in replica.log_text()
+    return status
+
+
+def await_inquiries(primary: harness.Node) -> None:
+    """Waits until the replica has asked the primary again, and has judged the answer."""
+    def connections() -> int:
+        return int(client.call("INFO", "stats").split(b"total_connections_received:")[1].split()[0])
+
+    with primary.client() as client:
+        before = connections()
+        await_that(lambda: connections() >= before + 2)
+
+
+def discard(replica: harness.Node, status: str) -> None:
+    for command in re.findall(r"REPLICAOF \S+ \S+", status.split("To discard")[1]):
+        assert replica.call(*command.split()) == b"OK"
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("remedy", ["keep", "discard"])
+@pytest.mark.parametrize("directives", [SNAPSHOTS, AOF], ids=["snapshots", "aof"])
+def test_an_emptied_primary_does_not_erase_its_replica(make_node: Make, directives: dict[str, Any],
+                                                       remedy: str) -> None:
+    primary = make_node(**directives).start()
+    replica = replica_of(make_node, primary, directives)
+    wipe(primary)
+    write(primary.start(), 5, "new")
+    status = await_refusal(replica)
+    assert replica.call("REPLICAOF", "127.0.0.1", primary.port).startswith(b"OK Already connected")
+    if remedy == "discard":
+        discard(replica, status)
+        await_following(replica, primary, 5)
+    else:
+        assert "run REPLICAOF NO ONE here and make the primary a replica of this node" in status
+        replica.call("REPLICAOF", "NO", "ONE")
+        follow(primary, replica)
+        await_following(primary, replica, KEYS)
+    await_that(lambda: replication(replica)["holds_last_copy"] == "0")
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("directives", [SNAPSHOTS, AOF], ids=["snapshots", "aof"])
+def test_an_outdated_primary_is_followed_only_with_its_newer_files(make_node: Make, directives: dict[str, Any]) -> None:
+    primary = make_node(**directives).start()
+    replica = replica_of(make_node, primary, directives)
+    older, newer = (primary.folder.with_name(name) for name in ("older", "newer"))
+    assert primary.terminate() == 0
+    shutil.copytree(primary.folder, older)
+    write(primary.start(), 1, "later")
+    await_following(replica, primary, KEYS + 1)
+    assert primary.terminate() == 0
+    primary.folder.rename(newer)
+    older.rename(primary.folder)
+    write(primary.start(), 20, "new")
+    await_refusal(replica, KEYS + 1)
+    primary.kill()
+    primary.folder.rename(older)
+    newer.rename(primary.folder)
+    await_following(replica, primary.start(), KEYS + 1)
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("directives", [SNAPSHOTS, AOF], ids=["snapshots", "aof"])
+def test_a_restarted_replica_keeps_its_copy_unless_its_primary_is_changed(make_node: Make,
+                                                                          directives: dict[str, Any]) -> None:
+    primary, other = make_node(**SNAPSHOTS).start(), make_node(**SNAPSHOTS).start()
+    replica = replica_of(make_node, primary, directives)
+    assert replica.terminate() == 0
+    wipe(primary)
+    assert replica.start().call("DBSIZE") == KEYS
+    primary.start()
+    await_refusal(replica)
+    assert replica.terminate() == 0
+    await_refusal(replica.start())
+    assert replica.terminate() == 0
+    replica.directives["replicaof"] = ("127.0.0.1", other.port)
+    await_following(replica.start(), other, 0)
+
+
+@pytest.mark.slow
+def test_a_refusal_outlasts_changes_on_the_primary(make_node: Make) -> None:
+    primary = make_node(**SNAPSHOTS).start()
+    replica = replica_of(make_node, primary)
+    primary.kill()
+    primary.start()
+    await_refusal(replica)
+    write(primary, 2 * KEYS, "new")
+    assert primary.terminate() == 0
+    primary.start().call("CONFIG", "SET", "save", "")
+    await_inquiries(primary)
+    await_refusal(replica)
+
+
+def test_a_primary_without_persistence_is_followed(make_node: Make) -> None:
+    primary = make_node(**TRANSIENT).start()
+    replica = replica_of(make_node, primary)
+    primary.kill()
+    await_following(replica, primary.start(), 0)
+
+
+def test_crashes_that_lose_no_write_do_not_stop_replication(make_node: Make) -> None:
+    primary = make_node(**SNAPSHOTS).start()
+    replica = replica_of(make_node, primary)
+    primary.call("SAVE")
+    for _ in range(2):
+        primary.kill()
+        await_that(lambda: not linked(replica))
+        await_following(replica, primary.start(), KEYS)
+        caught_up(primary, replica)
+
+
+def test_the_operator_can_flush_and_choose_another_primary(make_node: Make) -> None:
+    primary, other = make_node(**SNAPSHOTS).start(), make_node(**SNAPSHOTS).start()
+    replica = replica_of(make_node, primary)
+    primary.call("FLUSHALL")
+    await_following(replica, primary, 0)
+    write(primary)
+    await_following(replica, primary, KEYS)
+    follow(replica, other)
+    await_following(replica, other, 0)
+
+
+def test_a_lagging_node_that_was_promoted_at_the_same_address_is_followed(make_node: Make) -> None:
+    primary = make_node(**AOF).start()
+    replica = replica_of(make_node, primary, AOF)
+    successor = make_node(**AOF).start()
+    follow(successor, primary)
+    caught_up(primary, successor)
+    successor.call("REPLICAOF", "NO", "ONE")
+    write(primary, 1, "later")
+    caught_up(primary, replica)
+    primary.kill()
+    assert successor.terminate() == 0
+    successor.port = successor.directives["port"] = primary.port
+    await_following(replica, successor.start(), KEYS)
+
+
+@pytest.mark.core
+def test_a_replica_without_a_copy_does_not_erase_its_own_replica(make_node: Make) -> None:
+    primary = make_node(**TRANSIENT).start()
+    middle = replica_of(make_node, primary, TRANSIENT)
+    last = make_node(**TRANSIENT).start()
+    follow(last, middle)
+    primary.kill()
+    middle.kill()
+    middle.start()
+    await_that(lambda: "no copy of its primary's data" in replication(last).get("flow0_error", ""))
+    assert last.call("DBSIZE") == KEYS
+
+
+@pytest.mark.core
+@each_redis
+@pytest.mark.parametrize("loss", ["empty", "outdated", "aof"])
+def test_a_restarted_redis_does_not_erase_its_replica(make_node: Make, kind: str, loss: str) -> None:
+    primary = redis_primary.start_primary(make_node, kind, **(AOF if loss == "aof" else SNAPSHOTS))
+    replica = replica_of(make_node, primary)
+    if loss == "outdated":
+        primary.call("SAVE")
+    write(primary, 1, "later")
+    await_following(replica, primary, KEYS + 1)
+    primary.kill() if loss == "outdated" else wipe(primary)
+    write(primary.start(), 5, "new")
+    await_refusal(replica, KEYS + 1)
+    assert replica.terminate() == 0
+    status = await_refusal(replica.start(), KEYS + 1)
+    assert primary.info("stats")["sync_full"] == "0"
+    discard(replica, status)
+    await_following(replica, primary, KEYS + 5 if loss == "outdated" else 5)
+
+
+@each_redis
+@pytest.mark.parametrize("directives", [SNAPSHOTS, AOF, TRANSIENT], ids=["snapshots", "aof", "transient"])
+def test_a_redis_that_restarts_cleanly_is_followed(make_node: Make, kind: str, directives: dict[str, Any]) -> None:
+    primary = redis_primary.start_primary(make_node, kind, **directives)
+    replica = replica_of(make_node, primary)
+    assert primary.terminate() == 0
+    write(primary.start(), 5, "new")
+    await_following(replica, primary, 5 if directives is TRANSIENT else KEYS + 5)
+
+
+@pytest.mark.core
+def test_a_redis_that_refuses_info_is_judged_by_its_replication_id(make_node: Make) -> None:
+    primary = redis_primary.start_primary(make_node, "redis-7.0", rename_command=("INFO", "FACTS"), **SNAPSHOTS)
+    replica = replica_of(make_node, primary)
+    assert replica.terminate() == 0
+    await_following(replica.start(), primary, KEYS)
+    wipe(primary)
+    primary.start()
+    await_refusal(replica)
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+def test_a_primary_of_the_previous_release_does_not_erase_its_replica(make_node: Make) -> None:
+    primary = make_node(binary=PREVIOUS, **SNAPSHOTS).start()
+    replica = replica_of(make_node, primary)
+    assert primary.terminate() == 0
+    write(primary.start(), 1, "later")
+    await_following(replica, primary, KEYS + 1)
+    wipe(primary)
+    primary.start()
+    await_refusal(replica, KEYS + 1)
