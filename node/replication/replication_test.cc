@@ -199,8 +199,9 @@ TEST(Replication, NothingIsTakenFromAReplicaThatFollowsAnotherByNow) {
     ASSERT_TRUE(Await([&] { return replica.linked() && replica.offset() == primary.offset(); }));
   }
   primary.Stop();
-  replica.bus().Change(
-      [](bus::Topology* t) { t->nodes[1].SetIdentity({.id = std::string(40, 'c'), .ip = t->nodes[1].ip()}); });
+  replica.bus().Change([](bus::Topology* t) {
+    t->nodes[1].SetIdentity({.id = std::string(40, 'c'), .shard_id = "shard", .ip = t->nodes[1].ip()});
+  });
   primary.KnowReplica(replica);
   primary.Start();
   ASSERT_TRUE(Await([&] { return !primary.node().replication()->following(); }));
@@ -271,7 +272,7 @@ TEST(Replication, GarbageOnAFlowClosesItAndNothingElse) {
         EncodeFrame(FrameType::kEnd, "I have enough"), std::string(100000, 'x')}) {
     TestClient flow(primary.port());
     flow.Send(TestClient::Encode(EncodeLogsync(request)));
-    EXPECT_TRUE(flow.ReadLine().starts_with("+FULL 8 "));
+    EXPECT_TRUE(flow.ReadLine().starts_with("+FULL 9 "));
     flow.TrySend(after);
     flow.ReadToEnd();
     ASSERT_TRUE(Await([&] { return primary.Info().replicas.empty(); }));
@@ -283,7 +284,7 @@ TEST(Replication, GarbageOnAFlowClosesItAndNothingElse) {
   EXPECT_TRUE(client.Ask(EncodeLogsync(request)).ends_with(" 1 16\r\n"));
   request.shards = 1;
   request.databases = 1;
-  EXPECT_TRUE(client.Ask(EncodeLogsync(request)).starts_with("+SHAPE 8 "));
+  EXPECT_TRUE(client.Ask(EncodeLogsync(request)).starts_with("+SHAPE 9 "));
   EXPECT_TRUE(client.Ask({"LOGSYNC", "x"}).starts_with("-ERR LOGSYNC: "));
   EXPECT_EQ(client.Ask({"GET", "a"}), "$1\r\n1\r\n");
 }
@@ -301,7 +302,7 @@ TEST(Replication, ThereIsALimitOfReplicas) {
   for (size_t i = 0; i < AckBoard::kMaxReplicas; ++i) {
     flows.emplace_back(primary.port());
     flows.back().Send(request(i));
-    ASSERT_TRUE(flows.back().ReadLine().starts_with("+FULL 8 ")) << i;
+    ASSERT_TRUE(flows.back().ReadLine().starts_with("+FULL 9 ")) << i;
   }
   const auto refused = [&](uint32_t shards) {
     TestClient client(primary.port());
@@ -313,7 +314,7 @@ TEST(Replication, ThereIsALimitOfReplicas) {
   EXPECT_EQ(primary.Info().replicas.size(), AckBoard::kMaxReplicas);
   TestClient again(primary.port());
   again.Send(request(0));
-  EXPECT_TRUE(again.ReadLine().starts_with("+FULL 8 ")) << "who has a place keeps it";
+  EXPECT_TRUE(again.ReadLine().starts_with("+FULL 9 ")) << "who has a place keeps it";
   flows.back().Close();
   EXPECT_TRUE(Await([&] { return !refused(1); }));
 }
@@ -325,7 +326,7 @@ TEST(Replication, WhatWasNotSentCannotBeAcknowledged) {
   request.replica_id = std::string(40, 'c');
   TestClient flow(primary.port());
   flow.Send(TestClient::Encode(EncodeLogsync(request)));
-  ASSERT_TRUE(flow.ReadLine().starts_with("+FULL 8 "));
+  ASSERT_TRUE(flow.ReadLine().starts_with("+FULL 9 "));
   ASSERT_TRUE(Await([&] { return !primary.Info().replicas.empty() && primary.Info().replicas[0].state == "online"; }));
   flow.Send(EncodeAck(FrameType::kAck, {UINT64_MAX, UINT64_MAX}));
   ASSERT_TRUE(Await([&] { return primary.Info().replicas[0].lag_ms >= 0; }));
@@ -343,7 +344,7 @@ TEST(Replication, AReplicaThatDoesNotReadIsClosedOrGoesOnFromTheFiles) {
     request.replica_id = std::string(40, 'c');
     TestClient flow(primary.port());
     flow.Send(TestClient::Encode(EncodeLogsync(request)));
-    ASSERT_TRUE(flow.ReadLine().starts_with("+FULL 8 "));
+    ASSERT_TRUE(flow.ReadLine().starts_with("+FULL 9 "));
     ASSERT_TRUE(
         Await([&] { return !primary.Info().replicas.empty() && primary.Info().replicas[0].state == "online"; }));
     TestClient client(primary.port());

@@ -60,7 +60,7 @@ class Live {
       bus_ = bus.get();
       bus->Change([this](bus::Topology* t) {
         AloneWithAllSlots(t);
-        t->nodes[0].SetIdentity({.id = id_, .ip = "127.0.0.1"});
+        t->nodes[0].SetIdentity({.id = id_, .shard_id = "shard", .ip = "127.0.0.1"});
         if (options_.topology) options_.topology(t);
       });
       return bus;
@@ -89,7 +89,7 @@ class Live {
     ASSERT_TRUE(bus::SaveState(bus::StatePath(dir_, "nodes.conf"), state).ok());
     options_.topology = [port, id](bus::Topology* t) {
       t->nodes.resize(2);
-      t->nodes[1].SetIdentity({.id = id, .ip = "127.0.0.1"});
+      t->nodes[1].SetIdentity({.id = id, .shard_id = "shard", .ip = "127.0.0.1"});
       t->nodes[1].port = port;
       t->nodes[1].primary = false;
       t->nodes[1].primary_index = 0;
@@ -122,7 +122,7 @@ class Live {
         t->nodes.resize(2);
         t->nodes[0].primary = false;
         t->nodes[0].primary_index = 1;
-        t->nodes[1].SetIdentity({.id = primary.id_, .ip = "127.0.0.1"});
+        t->nodes[1].SetIdentity({.id = primary.id_, .shard_id = "shard", .ip = "127.0.0.1"});
         t->nodes[1].port = primary.port();
         t->nodes[1].primary = true;
         t->owner.fill(1);

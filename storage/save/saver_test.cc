@@ -131,7 +131,9 @@ TEST(Saver, L17_NeverSaysItHasBegunWhenNothingHas) {
   FaultFileSystem fs;
   ServedData data(ServedData::OptionsOn(&fs, true, 2));
   Fill(&data, 50, "v");
-  fs.SetHook([](Op op, const std::string& path) { return op == Op::kOpen && path.ends_with(".rdb") ? ENOSPC : 0; });
+  fs.SetHook([](Op op, const std::string& path) {
+    return op == Op::kOpen && (path.ends_with(".rdb") || path.ends_with(".rdb.tmp")) ? ENOSPC : 0;
+  });
   for (const bool rdb : {true, false}) {
     std::promise<absl::Status> begun, ended;
     bool scheduled = false;

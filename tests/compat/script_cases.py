@@ -3,7 +3,7 @@
 import hashlib
 import pathlib
 
-import ports
+import launcher
 from support.waits import poll_until
 from transcript import Session, parse
 
@@ -28,6 +28,15 @@ def script_commands(session: Session) -> None:
         session.call("EVAL", shebang + "\nerror('line')", 0)
 
 
+def _follow_and_lose_primary(session: Session, command: str) -> None:
+    """Makes the server a replica that has a copy with the key k, and whose link is down."""
+    with launcher.Server(session.server.binary, session.server.folder / "primary", cluster_enabled="no",
+                         repl_diskless_sync_delay=0) as primary:
+        primary.call("SET", "k", "v")
+        session.call(*command.replace("PORT", str(primary.port)).split(), question=command)
+        poll_until(lambda: b"master_link_status:up" in session.raw("INFO", "replication"), 30, lambda: command)
+
+
 def flags(session: Session) -> None:
     shebangs = ["", *("#!lua flags=%s\n" % flags for flags in (
         "", "no-writes", "allow-oom", "no-writes,allow-stale", "no-cluster,allow-cross-slot-keys"))]
@@ -40,7 +49,10 @@ def flags(session: Session) -> None:
               "CONFIG SET min-replicas-to-write 0": b"+OK$1", "REPLICAOF 127.0.0.1 PORT": b"-RE$1",
               "CONFIG SET replica-serve-stale-data no": b"-RE-M"}
     for state, replies in states.items():
-        session.call(*state.replace("PORT", str(ports.reserve())).split(), question=state)
+        if state.startswith("REPLICAOF"):
+            _follow_and_lose_primary(session, state)
+        else:
+            session.call(*state.split(), question=state)
         poll_until(lambda: session.raw("SET", "k", "v")[:3] + session.raw("GET", "k")[:2] == replies, 30, lambda: state)
         for script in (shebang + body for shebang in shebangs for body in bodies):
             session.call("EVAL", script, 0, state)

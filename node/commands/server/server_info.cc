@@ -14,6 +14,7 @@
 
 #include "fmt/format.h"
 #include "fmt/ranges.h"
+#include "node/acl/visibility.h"
 #include "node/api/command_words.h"
 #include "node/api/node.h"
 #include "node/api/peer_answers.h"
@@ -30,6 +31,7 @@
 #include "node/pubsub/trackers.h"
 #include "node/search/search_service.h"
 #include "node/service/supervisor.h"
+#include "node/stats/secrets.h"
 #include "node/util/version.h"
 
 namespace skein::node {
@@ -266,18 +268,30 @@ std::set<std::string_view> Wanted(Args words) {
   return wanted;
 }
 
+// The errors of replication can name any key.
+ReplicationInfo VisibleReplicationInfo(Node& node, bool all_keys) {
+  if (node.replication() == nullptr) return {};
+  ReplicationInfo info = node.replication()->Info();
+  if (all_keys) return info;
+  if (!info.sync_refusal.empty()) info.sync_refusal = kRedacted;
+  for (ReplicationInfo::Flow& flow : info.flows) {
+    if (!flow.error.empty()) flow.error = kRedacted;
+  }
+  return info;
+}
+
 }  // namespace
 
 void RunInfo(Call& call) {
   const bool proxied = IsForProxyPort(call);
-  GatherFigures(call, [node = call.node, wanted = Wanted(call.argv.subspan(1)), proxied, peers = PeerAnswersOf(call)](
-                          ReplyWriter& reply, const Figures& f) {
+  GatherFigures(call, [node = call.node, wanted = Wanted(call.argv.subspan(1)), proxied, peers = PeerAnswersOf(call),
+                       all_keys = Visibility::Of(call).all_keys()](ReplyWriter& reply, const Figures& f) {
     std::string text;
     const InfoView view{node,
                         node->config(),
                         &f,
                         f.Total(),
-                        node->replication() == nullptr || proxied ? ReplicationInfo() : node->replication()->Info(),
+                        proxied ? ReplicationInfo() : VisibleReplicationInfo(*node, all_keys),
                         &text,
                         proxied,
                         peers.get()};

@@ -136,7 +136,7 @@ TEST(Logsync, AnswersComeBack) {
   }
   EXPECT_FALSE(DecodeAnswer("PARTED 1 " + a.primary_id).ok());
   EXPECT_FALSE(DecodeAnswer("PARTED 1 " + a.primary_id + " x").ok());
-  EXPECT_FALSE(DecodeAnswer("CONTINUE 9 " + a.primary_id).ok()) << "a version that was not offered";
+  EXPECT_FALSE(DecodeAnswer("CONTINUE 10 " + a.primary_id).ok()) << "a version that was not offered";
   EXPECT_FALSE(DecodeAnswer("CONTINUE 1 " + a.primary_id + " 5").ok());
 }
 

@@ -234,6 +234,10 @@ def test_a_replica_without_a_module_is_not_in_sync(make_node: Make, tmp_path: pa
 
         node.await_condition(refused_twice, "does not refuse the replica")
         assert "order" in node.info("replication")["sync_last_refusal"]
+        node.call("ACL", "SETUSER", "app", "on", ">pw", "~app:*", "+@all")
+        with node.client() as restricted:
+            restricted.call("AUTH", "app", "pw")
+            assert b"sync_last_refusal:(redacted)" in restricted.call("INFO", "replication")
         assert replica.info("replication")["master_link_status"] == "down" and replica.call("KEYS", "*") == [b"earlier"]
         assert node.call("WAIT", 1, 1) == 0 and node.call("ROLE")[2] == []
         node.call("DEL", "order")
