@@ -17,6 +17,7 @@
 #include "storage/folder/layout.h"
 #include "storage/folder/log_set.h"
 #include "storage/folder/manifest.h"
+#include "storage/folder/ownership.h"
 #include "storage/folder/recovery.h"
 #include "storage/folder/unit_recovery.h"
 #include "storage/import/import.h"
@@ -401,6 +402,7 @@ absl::Status DataSet::Check(const DataSetOptions& options) {
   }
   if (absl::Status status = CheckPlace(options); !status.ok()) return status;
   if (absl::Status status = CheckLock(options); !status.ok()) return status;
+  if (absl::Status status = CheckAofOwner(options); !status.ok()) return status;
   const absl::StatusOr<std::optional<std::vector<Move>>> pending =
       PendingFlip(FileSystemOf(options), options.dir, options.append_dir);
   if (!pending.ok()) return pending.status();

@@ -37,17 +37,14 @@ FoundLog Dated(const DataSetOptions& options, FoundLog log, const DumpHead& dump
 
 // Whether a server with appendonly no must leave the AOF alone, because another server in its directory has written it.
 absl::StatusOr<bool> AofIsOfAnotherServer(const DataSetOptions& options) {
-  const std::string owner = OtherAofOwner(options);
-  FileSystem* const fs = FileSystemOf(options);
-  if (owner.empty() || !fs->Exists(AppendDir(options)).value_or(true)) return false;
-  if (options.save.save_points.empty() || fs->Exists(DumpPath(options)).value_or(false) || !CheckLock(options).ok()) {
+  const absl::Status owned = CheckAofOwner(options);
+  if (owned.ok()) return false;
+  if (options.save.save_points.empty() || FileSystemOf(options)->Exists(DumpPath(options)).value_or(false) ||
+      !CheckLock(options).ok()) {
     return true;
   }
   // This may also be the same server with a new dbfilename, which must not start empty.
-  return absl::FailedPreconditionError(AppendDir(options) + ": was written by a server with dbfilename " + owner +
-                                       "; to load it, start once with appendonly yes, and to start without its data, "
-                                       "set another appenddirname" +
-                                       SeeRunbook("folder-in-use"));
+  return owned;
 }
 
 }  // namespace

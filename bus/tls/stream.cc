@@ -139,6 +139,12 @@ StreamImpl::Borrow::~Borrow() {
   s_->ahead_ = s_->saved_.data();
 }
 
+bool IsHostName(const std::string& name) {
+  const std::unique_ptr<ASN1_OCTET_STRING, decltype(&ASN1_OCTET_STRING_free)> address(a2i_IPADDRESS(name.c_str()),
+                                                                                      ASN1_OCTET_STRING_free);
+  return !name.empty() && address == nullptr;
+}
+
 StreamImpl::StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Role role, const std::string& server_name)
     : context_(std::move(context)),
       fd_(fd),
@@ -155,7 +161,7 @@ StreamImpl::StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Ro
       [[fallthrough]];
     case Role::kDial:
       // A name that is too long is left out.
-      if (!server_name.empty() && SSL_set_tlsext_host_name(ssl_.get(), server_name.c_str()) != 1) ERR_clear_error();
+      if (IsHostName(server_name) && SSL_set_tlsext_host_name(ssl_.get(), server_name.c_str()) != 1) ERR_clear_error();
       SSL_set_connect_state(ssl_.get());
       return;
     case Role::kAcceptPeer:
@@ -472,7 +478,11 @@ std::string StreamImpl::NameMismatch() const {
   X509* const theirs = SSL_get0_peer_certificate(ssl_.get());
   if (theirs == nullptr) return "the server has no certificate";
   const size_t size = server_name_.size() - (server_name_.ends_with('.') ? 1 : 0);
-  if (X509_check_host(theirs, server_name_.c_str(), size, 0, nullptr) == 1) return "";
+  const bool is_host = IsHostName(server_name_);
+  if ((is_host ? X509_check_host(theirs, server_name_.c_str(), size, 0, nullptr)
+               : X509_check_ip_asc(theirs, server_name_.c_str(), 0)) == 1) {
+    return "";
+  }
   // Servers often share one certificate, which names none of them.
   X509* const own = SSL_CTX_get0_certificate(context_->server());
   const std::string common_name = CommonNameOf(theirs);
@@ -482,7 +492,8 @@ std::string StreamImpl::NameMismatch() const {
     return "";
   }
   return absl::StrCat("the server's certificate is for '", absl::CEscape(names.empty() ? common_name : names.front()),
-                      "', not for ", server_name_);
+                      "', not for ", server_name_,
+                      is_host ? "" : "; use its host name, or set tls-verify-addresses no");
 }
 
 TlsPeer StreamImpl::peer() const {

@@ -63,9 +63,9 @@ class TlsStream {
     kAcceptPeer,       // a bus link: a certificate is required
     kAcceptAnonymous,  // HTTPS: asks for no certificate
     kDialPeer,         // a bus link: like kDial, but it prefers the cheapest key exchange
-    kDial              // verifies the server against the CA; does not compare host names (as Redis does)
+    kDial              // verifies the server against the CA
   };
-  // With kDial, `server_name` is sent as SNI unless it is empty.
+  // With kDial, the certificate must be for `server_name` unless that is empty. A host name is also sent as SNI.
   static std::unique_ptr<TlsStream> Create(TlsContextPtr context, int fd, Role role,
                                            const std::string& server_name = "");
   virtual ~TlsStream() = default;

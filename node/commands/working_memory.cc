@@ -8,7 +8,7 @@ namespace skein::node {
 
 bool CheckCombinationMemory(Call& call, storage::SetOperation operation, std::span<const storage::Entry* const> sources,
                             bool stores) {
-  if (!storage::IsAddressSpaceLimited()) return true;
+  if (!storage::MayRefuseMemory()) return true;
   const auto memory_of = [stores](const storage::Entry* source) {
     return source == nullptr ? 0 : MemoryToWrite(stores ? source->memory_usage() : 0, storage::CountSortItems(*source));
   };

@@ -73,6 +73,7 @@ struct Config {
   std::string tls_protocols, tls_ciphers, tls_ciphersuites;
   bool tls_prefer_server_ciphers = false;
   bool tls_session_caching = true;
+  bool tls_verify_addresses = true;
   int64_t tls_session_cache_size = 20480, tls_session_cache_timeout = 300;  // sessions, seconds
   uint32_t tls_handshake_timeout = 10;                                      // seconds
   uint32_t tls_auto_reload_interval = 0;                                    // seconds; 0: never
@@ -135,6 +136,7 @@ struct Config {
   uint64_t maxmemory = 0;         // see MemoryAccount; 0: no limit
   bool maxmemory_given = false;   // the directive has been set, even if to 0
   uint64_t container_memory = 0;  // see SetContainerMemory
+  bool files_in_memory = false;   // The node saves to a tmpfs, whose files count against container_memory.
   // Such a limit refuses writes, but never evicts keys and is never saved.
   bool maxmemory_derived() const { return !maxmemory_given && container_memory != 0; }
   std::string maxmemory_policy = "noeviction";

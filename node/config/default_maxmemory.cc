@@ -14,6 +14,8 @@ void SetContainerMemory(uint64_t limit, Config* config) {
   constexpr uint64_t kOverhead = uint64_t{96} << 20;
   const uint64_t within_bound = (limit - std::min(limit, kOverhead)) / 115 * 100;
   config->maxmemory = std::clamp(within_bound, limit / 4, limit / 4 * 3);
+  // During a rewrite, the old and the new files together can be three times as large as the data.
+  if (config->files_in_memory) config->maxmemory /= 4;
 }
 
 std::string DescribeDefaultMaxmemory(const Config& config) {

@@ -48,6 +48,9 @@ std::vector<Directive> TlsDirectives() {
       Row("tls-ciphersuites", Type::kString, &Config::tls_ciphersuites, "Cipher suites of TLS 1.3."),
       Row("tls-prefer-server-ciphers", Type::kBool, &Config::tls_prefer_server_ciphers,
           "Choose ciphers by the server's order, not the client's."),
+      Row("tls-verify-addresses", Type::kBool, &Config::tls_verify_addresses,
+          "If REPLICAOF or MIGRATE is given the IP address of a server outside the cluster, require a certificate for "
+          "that address, or with the same names as this node's."),
       Row("tls-session-caching", Type::kBool, &Config::tls_session_caching, "Let clients resume TLS sessions."),
       Number("tls-session-cache-size", &Config::tls_session_cache_size, 0, kMaxTlsNumber,
              "Maximum number of cached TLS 1.2 sessions; 0: no limit."),

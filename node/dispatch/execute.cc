@@ -48,7 +48,7 @@ Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
   if (!s.st.account->needs_no_check() && p.recognized() && !debugging) [[unlikely]] {
     if (!Authorize(s, p, argv, s.queuing() ? AclContext::kQueued : AclContext::kTopLevel)) return Outcome::kDone;
   }
-  if (storage::IsAddressSpaceLimited()) [[unlikely]] {
+  if (storage::MayRefuseMemory()) [[unlikely]] {
     if (const size_t bytes = MemoryToWrite(argv); !FitsAddressSpace(bytes)) {
       Reject(s, p, [bytes](ReplyWriter& reply) { reply.Error(AllocationError(bytes)); });
       return Outcome::kDone;

@@ -19,6 +19,11 @@ int64_t LeadingNumber(std::string_view text) {
   return ParseInt64(text.substr(0, text.find(',')), &number) ? std::max<int64_t>(number, 0) : 0;
 }
 
+uint64_t CountIn(std::string_view line, std::string_view label) {
+  const size_t at = line.find(label);
+  return at == std::string_view::npos ? 0 : static_cast<uint64_t>(LeadingNumber(line.substr(at + label.size())));
+}
+
 PrimaryFacts FactsOfInfo(std::string_view info) {
   PrimaryFacts facts;
   for (ReplyLine line{}; (line = ReplyLine::Find(info, kMaxFactsBytes)).complete(); info.remove_prefix(line.size)) {
@@ -30,8 +35,10 @@ PrimaryFacts FactsOfInfo(std::string_view info) {
     if (name == "aof_enabled") facts.has_aof = value == "1";
     if (name == "master_replid2") facts.previous.replid = value;
     if (name == "second_repl_offset") facts.previous.offset = LeadingNumber(value) - 1;
-    if (name.starts_with("db") && value.starts_with("keys="))
-      facts.keys += static_cast<uint64_t>(LeadingNumber(value.substr(value.find('=') + 1)));
+    if (name.starts_with("db") && value.starts_with("keys=")) {
+      facts.keys += CountIn(value, "keys=");
+      facts.expiring_keys += CountIn(value, ",expires=");
+    }
   }
   return facts;
 }
@@ -74,9 +81,10 @@ bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy) {
   if (related && primary.previous.offset >= copy.position.offset) return false;
   // Neither new keys nor new settings make up for a loss.
   if (copy.refusing) return true;
-  // An AOF does not record the replication offset, so only a gross loss can be recognized.
-  if (primary.has_aof) return related || 2 * primary.keys < copy.keys;
-  return !primary.transient;
+  // An AOF does not record the replication offset, so only a gross loss can be recognized. Keys may have expired
+  // while the primary was down, and clients may have deleted a few since.
+  if (!primary.has_aof) return !primary.transient;
+  return related || primary.keys == 0 || primary.keys < primary.expiring_keys + copy.lasting_keys / 10 * 9;
 }
 
 }  // namespace skein::node

@@ -17,7 +17,7 @@ namespace skein::node {
 struct PrimaryFacts {
   std::string run_id = {};
   RedisPosition previous = {};  // how far its data follows the history before its present one
-  uint64_t keys = 0;
+  uint64_t keys = 0, expiring_keys = 0;
   bool loading = false, has_aof = false;
   bool transient = false;  // it has neither an AOF nor save points
 };
@@ -30,8 +30,8 @@ absl::StatusOr<std::optional<PrimaryFacts>> TakeFacts(std::string_view* in);
 
 struct CopyFacts {
   RedisPosition position = {};  // unknown after a restart of this node
-  uint64_t keys = 0;
-  bool refusing = false;  // an earlier attempt has found a loss
+  uint64_t lasting_keys = 0;    // those without a TTL
+  bool refusing = false;        // an earlier attempt has found a loss
 };
 // Whether a restarted primary may lack writes that the copy has.
 bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy);

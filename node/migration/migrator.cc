@@ -74,6 +74,7 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
   // Tools name the kind of port that they came by.
   if (member != nullptr ? IsTlsPort(parcel->target, *member) : loop.config().tls_cluster) {
     parcel->target.tls = node.credentials().tls();
+    parcel->target.verifies_address = member == nullptr && loop.config().tls_verify_addresses;
     if (parcel->target.tls == nullptr) return "ERR the target speaks TLS, and this node has no certificates";
   } else if (member != nullptr && DialsOnlyTls(loop.config())) {
     return "ERR this node sends nothing unencrypted because its port is 0: give the TLS port of the target";
@@ -269,7 +270,9 @@ bool Migrator::Land(Job& job, ShardHost& host) {
   const ShardDone done = DeleteTaken(job, host);
   Buffer out;
   ReplyWriter reply(&out, job.caller.resp);
-  error.empty() ? reply.Ok() : reply.Error(error);
+  const bool partial = error.starts_with("ERR") && std::ranges::count(job.receipt->taken, true) != 0;
+  error.empty() ? reply.Ok()
+                : reply.Error(partial ? InDoubt(error, "INDOUBT Only some keys were transferred:") : error);
   Answer(job, out.view(), done);
   return true;
 }

@@ -84,6 +84,7 @@ absl::StatusOr<TargetLink> TargetLink::Dial(const MigrateTarget& target, Patienc
 
 absl::Status TargetLink::Connect(const std::string& ip, const MigrateTarget& target, Patience patience) {
   Dialer dialer(target.host, ip, target.port, target.tls);
+  if (target.verifies_address) dialer.VerifyAddress();
   while (true) {
     const absl::StatusOr<Dialer::Next> next = dialer.Advance();
     if (!next.ok()) return next.status();

@@ -18,7 +18,8 @@ namespace skein::node {
 
 struct MigrateTarget {
   std::string host, port;
-  bus::TlsContextPtr tls;  // null: plain TCP
+  bus::TlsContextPtr tls;         // null: plain TCP
+  bool verifies_address = false;  // see Dialer::VerifyAddress
 
   bool operator==(const MigrateTarget&) const = default;
 };

@@ -162,9 +162,12 @@ void ReplicationService::ReplicaOf(Call& call) {
     node_->settings().SetReplicaOf({});
     if (!following()) return call.reply->Ok();
     auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
-    return Promote(0, [owed](const absl::Status& status) {
-      owed->Complete([status](ReplyWriter& reply) {
-        status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
+    return Promote(0, [this, owed](const absl::Status& status) {
+      node_->Post(0, [this, owed, status](LoopReplication&) {
+        files_.UpdateStandaloneOrigin(following());
+        owed->Complete([status](ReplyWriter& reply) {
+          status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
+        });
       });
     });
   }

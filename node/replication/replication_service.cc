@@ -114,7 +114,7 @@ void ReplicationService::CheckFlows() {
   const bus::TopologyPtr topology = node_->topology();
   if (topology == nullptr && node_->config()->cluster_enabled) return;
   lost_data_failover_.Tick();
-  topology == nullptr ? files_.UpdateStandaloneOrigin() : files_.UpdateOrigins(*topology);
+  topology == nullptr ? files_.UpdateStandaloneOrigin(following()) : files_.UpdateOrigins(*topology);
 }
 
 void ReplicationService::BeforeTopology(const bus::Topology& topology) {

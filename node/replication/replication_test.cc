@@ -319,6 +319,14 @@ TEST(Replication, ThereIsALimitOfReplicas) {
   EXPECT_TRUE(Await([&] { return !refused(1); }));
 }
 
+// Acknowledges without reading, until the primary shows the replica as online.
+bool ClaimEverything(TestClient& flow, Live& primary) {
+  return Await([&] {
+    flow.Send(EncodeAck(FrameType::kAck, {UINT64_MAX, UINT64_MAX}));
+    return !primary.Info().replicas.empty() && primary.Info().replicas[0].state == "online";
+  });
+}
+
 // A replica that claims more than it was sent does not satisfy WAIT.
 TEST(Replication, WhatWasNotSentCannotBeAcknowledged) {
   Live primary({.configure = {}});
@@ -327,9 +335,7 @@ TEST(Replication, WhatWasNotSentCannotBeAcknowledged) {
   TestClient flow(primary.port());
   flow.Send(TestClient::Encode(EncodeLogsync(request)));
   ASSERT_TRUE(flow.ReadLine().starts_with("+FULL 9 "));
-  ASSERT_TRUE(Await([&] { return !primary.Info().replicas.empty() && primary.Info().replicas[0].state == "online"; }));
-  flow.Send(EncodeAck(FrameType::kAck, {UINT64_MAX, UINT64_MAX}));
-  ASSERT_TRUE(Await([&] { return primary.Info().replicas[0].lag_ms >= 0; }));
+  ASSERT_TRUE(ClaimEverything(flow, primary));
   EXPECT_LE(primary.Info().replicas[0].received, primary.offset());
   TestClient client(primary.port());
   client.Ask({"SET", "a", "1"});
@@ -345,8 +351,7 @@ TEST(Replication, AReplicaThatDoesNotReadIsClosedOrGoesOnFromTheFiles) {
     TestClient flow(primary.port());
     flow.Send(TestClient::Encode(EncodeLogsync(request)));
     ASSERT_TRUE(flow.ReadLine().starts_with("+FULL 9 "));
-    ASSERT_TRUE(
-        Await([&] { return !primary.Info().replicas.empty() && primary.Info().replicas[0].state == "online"; }));
+    ASSERT_TRUE(ClaimEverything(flow, primary));
     TestClient client(primary.port());
     const std::string value(100 << 10, 'v');
     const auto given_up = [&] {

@@ -4,8 +4,8 @@
 
 #include <cstddef>
 
-#include "node/scripting/json_settings.h"
 #include "node/scripting/lua.h"
+#include "node/scripting/state.h"
 
 namespace skein::node::lua {
 
@@ -17,8 +17,8 @@ void PushMsgpack(lua_State* lua);  // cmsgpack
 void PushStruct(lua_State* lua);   // struct
 
 // These are for the cjson table on top of the stack.
-JsonSettings::Values ReadJsonSettings(lua_State* lua);
-void WriteJsonSettings(lua_State* lua, const JsonSettings::Values& values);
+JsonSettings ReadJsonSettings(lua_State* lua);
+void WriteJsonSettings(lua_State* lua, const JsonSettings& values);
 
 }  // namespace skein::node::lua
 

@@ -48,7 +48,7 @@ bool FunctionCache::AnyCase::operator()(std::string_view a, std::string_view b) 
 
 Vm& FunctionCache::vm() {
   if (vm_ == nullptr) {
-    vm_ = std::make_unique<Vm>(Vm::Kind::kFunctions, &sources_->json_settings());
+    vm_ = std::make_unique<Vm>(Vm::Kind::kFunctions);
     vm_->set_memory_limit(memory_limit_);
   }
   return *vm_;

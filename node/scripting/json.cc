@@ -142,8 +142,8 @@ void PushJson(lua_State* lua) {
   lua_pop(lua, 1);
 }
 
-JsonSettings::Values ReadJsonSettings(lua_State* lua) {
-  JsonSettings::Values values;
+JsonSettings ReadJsonSettings(lua_State* lua) {
+  JsonSettings values;
   const int top = lua_gettop(lua);
   for (const char* name : kSettings) {
     lua_getfield(lua, top, name);
@@ -156,7 +156,7 @@ JsonSettings::Values ReadJsonSettings(lua_State* lua) {
   return values;
 }
 
-void WriteJsonSettings(lua_State* lua, const JsonSettings::Values& values) {
+void WriteJsonSettings(lua_State* lua, const JsonSettings& values) {
   for (const auto& [name, arguments] : values) {
     lua_getfield(lua, -1, name.c_str());
     for (const std::string& argument : arguments) Push(lua, argument);

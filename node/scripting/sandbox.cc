@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <climits>
 #include <cstdlib>
 #include <ctime>
@@ -99,23 +98,10 @@ int ToHex(lua_State* lua) {
   return CallGuarded(lua);
 }
 
-// The numbers are those of lrand48, from one sequence for the whole process, as in Redis. A run that sets the seed
-// keeps the sequence to itself until it ends, so that parallel runs do not take numbers out of it.
-std::atomic<uint64_t>& SharedRandomState() {
-  static std::atomic<uint64_t> state = [] {
-    std::random_device device;
-    return uint64_t{device()} << 32 | device();
-  }();
-  return state;
-}
-
-uint64_t AdvanceRandomState(lua_State* lua) {
-  const auto next = [](uint64_t state) { return (state * 0x5deece66d + 0xb) & 0xffff'ffff'ffff; };
-  if (std::optional<uint64_t>& own = State::Of(lua).random; own.has_value()) return *own = next(*own);
-  uint64_t state = SharedRandomState().load(std::memory_order_relaxed);
-  while (!SharedRandomState().compare_exchange_weak(state, next(state), std::memory_order_relaxed)) {
-  }
-  return next(state);
+// Those of lrand48, as in Redis. The state is the upvalue, unless the run has chosen a seed, which no other run sees.
+uint64_t& RandomState(lua_State* lua) {
+  std::optional<uint64_t>& seeded = State::Of(lua).random;
+  return seeded.has_value() ? *seeded : *static_cast<uint64_t*>(lua_touserdata(lua, lua_upvalueindex(1)));
 }
 
 int RandomSeed(lua_State* lua) {
@@ -124,7 +110,9 @@ int RandomSeed(lua_State* lua) {
 }
 
 int Random(lua_State* lua) {
-  const double fraction = static_cast<double>((AdvanceRandomState(lua) >> 17) % INT32_MAX) / INT32_MAX;
+  uint64_t& state = RandomState(lua);
+  state = (state * 0x5deece66d + 0xb) & 0xffff'ffff'ffff;
+  const double fraction = static_cast<double>((state >> 17) % INT32_MAX) / INT32_MAX;
   const int arguments = lua_gettop(lua);
   if (arguments > 2) return luaL_error(lua, "wrong number of arguments");
   if (arguments == 0) {
@@ -139,7 +127,10 @@ int Random(lua_State* lua) {
 }
 
 void MendMath(lua_State* lua) {
-  SetFunction(lua, "random", Random);
+  std::random_device device;
+  *static_cast<uint64_t*>(lua_newuserdata(lua, sizeof(uint64_t))) = uint64_t{device()} << 32 | device();
+  lua_pushcclosure(lua, Random, 1);
+  lua_setfield(lua, -2, "random");
   SetFunction(lua, "randomseed", RandomSeed);
 }
 
@@ -167,8 +158,6 @@ void HideStringMetatable(lua_State* lua) {
 }
 
 }  // namespace
-
-void ShareRandomState(uint64_t state) { SharedRandomState().store(state, std::memory_order_relaxed); }
 
 bool Compile(lua_State* lua, std::string_view source, const char* chunk_name) {
   if (source.size() > kMaxSource) {

@@ -3,7 +3,6 @@
 #ifndef SKEIN_NODE_SCRIPTING_SANDBOX_H_
 #define SKEIN_NODE_SCRIPTING_SANDBOX_H_
 
-#include <cstdint>
 #include <string_view>
 
 #include "node/scripting/lua.h"
@@ -12,9 +11,6 @@ namespace skein::node::lua {
 
 // Pushes the table of globals, which the caller may extend. Scripts get a read-only view of it as _G.
 void PushSandbox(lua_State* lua);
-
-// Makes math.random continue from `state` in all VMs.
-void ShareRandomState(uint64_t state);
 
 // Pushes the compiled function or the error. Accepts only source text, because untrusted bytecode is unsafe in Lua.
 bool Compile(lua_State* lua, std::string_view source, const char* chunk_name);

@@ -40,7 +40,7 @@ absl::StatusOr<Routine> ScriptCache::Compile(std::string_view source) {
   if (!flags.ok()) return flags.status();
   // Half of the memory is for running. What goes is compiled again when it is called.
   if (memory() > memory_limit_ / 2) Clear();
-  if (vm_ == nullptr) vm_ = std::make_unique<Vm>(Vm::Kind::kScripts, &sources_->json_settings());
+  if (vm_ == nullptr) vm_ = std::make_unique<Vm>(Vm::Kind::kScripts);
   vm_->set_memory_limit(memory_limit_);
   absl::StatusOr<Code> code = vm_->Compile(WithoutShebang(source));
   if (!code.ok()) return code.status();

@@ -127,7 +127,7 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
   if ((flags_ & kScriptNoWrites) != 0 && ((spec.flags & kFlagWrite) != 0 || info.publishes)) {
     return Refuse(reply, "ERR Write commands are not allowed from read-only scripts.");
   }
-  if (storage::IsAddressSpaceLimited() && !HasAddressSpace(spec, command, reply)) return false;
+  if (storage::MayRefuseMemory() && !HasAddressSpace(spec, command, reply)) return false;
   if (spec.keys.empty() && ExpectsWholeCluster() && MissesOtherNodes(spec, command))
     return Refuse(reply, std::string(kSeesOneNode) + (CoversDatabase(spec) ? kOrWholeDatabase : ""));
   if (spec.scope == Scope::kSession) return !info.publishes || JoinAll(reply);
@@ -248,6 +248,7 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
   const Verdict verdict = host.shared_state().gate.routing->Decide(
       slot, spec, call_.caller, /*multiple_keys=*/true, call_.config->cluster_allow_reads_when_down, presence);
   if (verdict != Verdict::kServe) {
+    interrupted_ = interrupted_ || has_written();
     if (Sharded(*call_.config) && verdict == Verdict::kMoved && slot != slot_)
       return RefuseOtherSlot(reply, ErrorOf(verdict), ExpectsWholeCluster());
     if (Sharded(*call_.config) && verdict != Verdict::kClosedDatabase) return Refuse(reply, ErrorOf(verdict));
@@ -307,6 +308,7 @@ bool ScriptRun::ExceedSlots(uint16_t slot, ReplyWriter* reply) {
   if (restartable() && env_.outbox->spills() == spills_) return Restart(reply);
   // The proof leaves only a key of another node, which would be refused under any lock.
   DCHECK(slot != storage::kNoSlot && env_.home->routing().state(slot) == SlotState::kForeign);
+  interrupted_ = interrupted_ || has_written();
   return RefuseOtherSlot(reply, ErrorOf(Verdict::kMoved), ExpectsWholeCluster());
 }
 
@@ -323,15 +325,19 @@ void ScriptRun::End(size_t start) {
   if (!has_written()) return;
   Buffer& out = *call_.reply->buffer();
   const auto outdated = [&](ShardHost* host) { return executor.Outdated(*host, slot_); };
-  if (written_ &&
-      (!executor.HasLease() || (long_.attended() && std::ranges::any_of(executor.unit().hosts, outdated)))) {
+  const bool deposed =
+      written_ && (!executor.HasLease() || (long_.attended() && std::ranges::any_of(executor.unit().hosts, outdated)));
+  if (deposed) {
     out.Truncate(start);
     call_.reply->Error(
         "UNBLOCKED this node has lost the right to write while the script ran: what it wrote may be lost");
   }
-  if (start >= out.size() || !SuggestsNoEffect(out.view().substr(start))) return;
-  const std::string_view error = out.view().substr(start, out.view().find('\r', start) - start);
+  const std::string_view answer = out.view().substr(start);
+  if (!answer.starts_with('-')) return;
+  const std::string_view error = answer.substr(0, answer.find('\r'));
   const bool unfinished = interrupted_ || error.substr(1).starts_with(kScriptOutOfMemory);
+  // An error that the script has made up is its result. Only quorum mode rules out a repetition even then.
+  if (!unfinished && !deposed && !(env_.home->routing().governed() && SuggestsNoEffect(answer))) return;
   const std::string in_doubt = InDoubt(error, unfinished ? kUnfinished : kInDoubt);
   out.Truncate(start);
   call_.reply->Error(in_doubt);

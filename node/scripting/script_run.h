@@ -105,7 +105,7 @@ class ScriptRun final : public ScriptHost {
   storage::Shard* scratch_ = nullptr;
   bool written_ = false;
   bool write_refused_ = false;
-  bool interrupted_ = false;  // After a write, a command has failed with an error that suggests a retry.
+  bool interrupted_ = false;  // After a write, a command has failed because of the node's state.
   bool needed_all_shards_ = false, restarts_ = false;
   size_t record_memory_ = 0;  // estimated memory of the writes so far, if address space is limited
   LongScript long_;

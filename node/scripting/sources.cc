@@ -77,7 +77,6 @@ void ScriptSources::Drop(Script& script) {
 }
 
 void ScriptSources::Flush() {
-  json_settings_.Reset();
   const storage::MutexLock lock(&mutex_);
   by_digest_.clear();
   passing_.clear();
@@ -104,7 +103,6 @@ void LibrarySources::Set(const storage::Libraries& libraries) {
     bytes += SourceBytes(*source);
     may_publish = may_publish || SourceMayPublish(*source);
   }
-  if (libraries.empty()) json_settings_.Reset();
   const storage::MutexLock lock(&mutex_);
   libraries_ = libraries;
   digest_ = 0;

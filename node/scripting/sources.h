@@ -12,7 +12,6 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "node/scripting/json_settings.h"
 #include "storage/base/mutex.h"
 #include "storage/rdb/libraries.h"
 
@@ -46,8 +45,6 @@ class ScriptSources {
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
   uint64_t evicted() const { return evicted_.load(std::memory_order_acquire); }
   uint64_t flushes() const { return flushes_.load(std::memory_order_acquire); }
-  // Flush resets them.
-  JsonSettings& json_settings() { return json_settings_; }
 
  private:
   void Evict() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -61,7 +58,6 @@ class ScriptSources {
   size_t spared_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   std::atomic<size_t> bytes_{0};
   std::atomic<uint64_t> evicted_{0}, flushes_{0};
-  JsonSettings json_settings_;
 };
 
 // Never 0.
@@ -78,8 +74,6 @@ class LibrarySources {
   // Grows with each Set.
   uint64_t version() const { return version_.load(std::memory_order_acquire); }
   size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
-  // They are reset when the last library is removed.
-  JsonSettings& json_settings() const { return json_settings_; }
 
  private:
   mutable storage::Mutex mutex_;
@@ -88,7 +82,6 @@ class LibrarySources {
   std::atomic<uint64_t> version_{0};
   std::atomic<bool> may_publish_{true};
   std::atomic<size_t> bytes_{0};
-  mutable JsonSettings json_settings_;
 };
 
 }  // namespace skein::node

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,6 +26,9 @@ class Tracer {
   virtual void OnDebug(lua_State* lua) = 0;  // redis.debug, whose arguments are on the stack
 };
 
+// The names of cjson's functions that change a setting, and their arguments.
+using JsonSettings = std::map<std::string, std::vector<std::string>>;
+
 struct State {
   static State& Of(lua_State* lua) {
     void* state = nullptr;
@@ -44,6 +48,7 @@ struct State {
   std::string failed_at;           // "@user_script:3"
   std::optional<uint64_t> random;  // the state of math.random, once the run has called math.randomseed
   bool configured_json = false;    // The run may have changed a setting of cjson.
+  JsonSettings json_defaults;
 
   // ---- Buffers for one command, reused to avoid allocations
   std::vector<std::string_view> words;

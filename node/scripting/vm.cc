@@ -148,7 +148,7 @@ Code::~Code() {
   if (state_ != nullptr) luaL_unref(state_->main, LUA_REGISTRYINDEX, reference_);
 }
 
-Vm::Vm(Kind kind, JsonSettings* json) : kind_(kind), json_(json), state_(std::make_unique<lua::State>()) {
+Vm::Vm(Kind kind) : kind_(kind), state_(std::make_unique<lua::State>()) {
   const auto resize = [](void* state, void* block, size_t old_size, size_t new_size) {
     return static_cast<lua::State*>(state)->heap.Resize(block, old_size, new_size);
   };
@@ -170,7 +170,7 @@ Vm::Vm(Kind kind, JsonSettings* json) : kind_(kind), json_(json), state_(std::ma
   lua::Push(lua, "KEYS");
   lua::Push(lua, "ARGV");
   lua_getfield(lua, lua::kGlobals, "cjson");
-  json_values_ = json_defaults_ = lua::ReadJsonSettings(lua);
+  state_->json_defaults = lua::ReadJsonSettings(lua);
   lua_pop(lua, 1);
   CHECK_EQ(lua_gettop(lua), lua::kFixedTop);
   lua::SetHook(lua, lua::kHookInstructions);
@@ -242,27 +242,13 @@ bool Vm::MayKeepState(std::string_view library, std::span<const Routine> functio
   return keeps;
 }
 
-void Vm::AdoptJsonSettings() {
-  json_version_ = json_->version();
-  json_values_ = json_->changed();
-  json_values_.insert(json_defaults_.begin(), json_defaults_.end());
+void Vm::RestoreLibraries() {
+  state_->random.reset();
+  if (!state_->configured_json) return;
   lua_getfield(state_->main, lua::kGlobals, "cjson");
-  lua::WriteJsonSettings(state_->main, json_values_);
+  lua::WriteJsonSettings(state_->main, state_->json_defaults);
   lua_pop(state_->main, 1);
   state_->configured_json = false;
-}
-
-// An aborted run leaves no trace, because it may start again.
-void Vm::ShareChanges(bool aborted) {
-  const std::optional<uint64_t> random = std::exchange(state_->random, std::nullopt);
-  if (random.has_value() && !aborted) lua::ShareRandomState(*random);
-  if (!std::exchange(state_->configured_json, false) || json_ == nullptr) return;
-  if (aborted) return AdoptJsonSettings();
-  lua_getfield(state_->main, lua::kGlobals, "cjson");
-  JsonSettings::Values changes = lua::ReadJsonSettings(state_->main);
-  lua_pop(state_->main, 1);
-  std::erase_if(changes, [this](const auto& setting) { return json_values_[setting.first] == setting.second; });
-  if (!changes.empty()) json_->Change(changes);
 }
 
 void Vm::Run(const Routine& routine, ScriptHost::Words keys, ScriptHost::Words arguments, ScriptHost* host,
@@ -279,12 +265,11 @@ void Vm::Run(const Routine& routine, ScriptHost::Words keys, ScriptHost::Words a
     lua_gc(lua, LUA_GCCOLLECT, 0);
     collected_ = memory();
   }
-  if (json_ != nullptr && json_->version() != json_version_) AdoptJsonSettings();
+  RestoreLibraries();
   lua_rawgeti(lua, LUA_REGISTRYINDEX, routine.code.reference_);
   pass(lua::kKeysName, keys);
   pass(lua::kArgvName, arguments);
   const int result = lua::ProtectedCall(*state_, host, globals ? 0 : 2);
-  ShareChanges(/*aborted=*/!host->aborted().empty());
   if (result == 0) return lua::WriteValue(lua, state_->resp, state_->memory_limit, reply);
   std::string text = lua::ErrorText(lua, result);
   if (!state_->failed_at.empty()) text += " script: " + routine.name + ", on " + state_->failed_at + ".";

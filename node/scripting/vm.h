@@ -15,7 +15,6 @@
 #include "absl/status/statusor.h"
 #include "node/api/key_reach.h"
 #include "node/resp/reply.h"
-#include "node/scripting/json_settings.h"
 
 namespace skein::node {
 
@@ -82,8 +81,7 @@ class Vm {
  public:
   // Scripts get their keys and arguments in the globals KEYS and ARGV; functions get them as parameters.
   enum class Kind : uint8_t { kScripts, kFunctions };
-  // Changes to cjson's settings are shared through `json`, which must outlive the VM. Null keeps them private.
-  explicit Vm(Kind kind, JsonSettings* json = nullptr);
+  explicit Vm(Kind kind);
   ~Vm();
 
   // Limits the VM's total memory, and the size of a reply. An allocation above the limit raises an error.
@@ -106,14 +104,10 @@ class Vm {
            ReplyWriter* reply);
 
  private:
-  // These exchange the state that outlasts a run with the other VMs.
-  void AdoptJsonSettings();
-  void ShareChanges(bool aborted);
+  // Undoes the previous run's changes to the seed of math.random and to the settings of cjson.
+  void RestoreLibraries();
 
   const Kind kind_;
-  JsonSettings* const json_;
-  JsonSettings::Values json_defaults_, json_values_;  // the latter as of the run's start
-  uint64_t json_version_ = 0;
   const std::unique_ptr<lua::State> state_;
   size_t after_collection_ = 0;  // memory() after the last complete cycle of CollectSome
   size_t collected_ = 0;         // memory() when a cycle last freed nothing

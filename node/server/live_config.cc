@@ -140,6 +140,7 @@ absl::Status LiveConfig::ClaimFiles() {
   // Another dbfilename would not help a server whose AOF is in use too.
   if (now->appendonly) {
     if (absl::Status status = storage::CheckLock(DataSetOptionsOf(*now)); !status.ok()) return status;
+    if (absl::Status status = storage::CheckAofOwner(DataSetOptionsOf(*now)); !status.ok()) return status;
   }
   snapshot_ = SnapshotClaimOf(*now);
   return UsesSnapshot(*now) ? snapshot_->Take() : absl::OkStatus();
@@ -200,6 +201,10 @@ absl::StatusOr<LiveConfig::Prepared> LiveConfig::Prepare(const ConfigPairs& pair
   if (absl::Status status = CheckAgainstWaiting(change); !status.ok()) return status;
   if (absl::Status status = CheckMaxClients(pairs, *change.base, *change.next, *bus_); !status.ok()) return status;
   if (absl::Status status = ReadCredentials(&change); !status.ok()) return status;
+  if (change.next->appendonly && !change.base->appendonly) {
+    const absl::Status owned = storage::CheckAofOwner(DataSetOptionsOf(*change.base));
+    if (!owned.ok()) return SetFailed("appendonly", TextOf(owned));
+  }
   change.snapshot = SnapshotClaimOf(*change.next);
   if (ChangesSnapshotUse(*change.base, *change.next) && UsesSnapshot(*change.next)) {
     const absl::Status claimed = change.snapshot->Take();
@@ -267,6 +272,10 @@ void LiveConfig::Apply(const Prepared& change) {
   if (change.moves_sockets) endpoints_->FinishMove();
   Publish(next);
   snapshot_ = SnapshotClaimOf(*next);
+  if (const storage::DataSet* const data = hooks_.data();
+      next->dbfilename != before->dbfilename && data != nullptr && data->lock() != nullptr) {
+    storage::RecordAofOwner(DataSetOptionsOf(*next));
+  }
   if (change.moves_sockets) {
     hooks_.rebound();
     LogNewAddresses(*before, *next);

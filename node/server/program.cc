@@ -42,6 +42,7 @@
 #include "node/util/allocator.h"
 #include "node/util/available_memory.h"
 #include "node/util/poll_or_pause.h"
+#include "storage/base/address_space.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/memory_threads.h"
 #include "storage/base/runbook.h"
@@ -91,6 +92,8 @@ std::vector<std::string> StartupWarnings(const Config& config) {
 // A container can be resized while it runs.
 void FollowContainerMemory(NodeImpl& node) {
   const uint64_t limit = ContainerMemory();
+  // One command, transaction or script can go far beyond maxmemory.
+  storage::SetResidentLimit(node.config()->maxmemory_derived() ? limit : 0);
   if (limit == node.config()->container_memory) return;
   node.loops().Post(0, [&node, limit] { node.settings().OnContainerMemory(limit); });
 }
@@ -167,6 +170,7 @@ int RunNodeProgram(int argc, char** argv) {
     return RefuseStart(loaded.status());
   }
   Config config = *std::move(loaded);
+  config.files_in_memory = (config.appendonly || !EffectiveSave(config).empty()) && IsInMemory(config.dir);
   SetContainerMemory(ContainerMemory(), &config);
   if (mode == LoadMode::kCheckConfig) {
     storage::StartAllocatorThread().IgnoreError();  // the check works without it
@@ -259,6 +263,7 @@ int RunNodeProgram(int argc, char** argv) {
   original_stderr.Close();
   FlushThreadCache();  // from now on, this thread allocates too little for the allocator to trim its cache
 
+  FollowContainerMemory(**node);
   ServeUntilShutdown(**node, signals, early_stop, [&] {
     update_oom_score();
     FollowContainerMemory(**node);

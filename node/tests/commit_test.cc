@@ -149,9 +149,8 @@ TEST_P(Commit, ALargeValueBehindAFailedReplyArrivesWhole) {
   Settle(shard, before);
   node_.log(shard).SetMayWrite(absl::FailedPreconditionError("MISCONF broken"));
   EXPECT_EQ(client.ReadReply(), "-" + InDoubt("MISCONF broken") + "\r\n");
-  // A read of the same storage shard fails with the write.
-  const std::string read = client.ReadReply();
-  EXPECT_TRUE(read == (shards_ == 1 ? "-MISCONF broken\r\n" : "$100000\r\n" + value + "\r\n")) << read.substr(0, 100);
+  // The value was committed earlier, so the read does not fail with the write.
+  EXPECT_TRUE(client.ReadReply() == "$100000\r\n" + value + "\r\n");
 }
 
 TEST_P(Commit, ShutdownIsRefusedWhileDataCannotBeSaved) {

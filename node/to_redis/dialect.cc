@@ -62,8 +62,8 @@ absl::Status Dialect::Require(const storage::RdbItem& item) const {
     const auto why = storage::ModuleEntry::TypeOf(*item.entry).Incompatibility(format, valkey);
     if (why) return ReplicaCannotHold(item.key, *why);
   }
-  // A Redis 8 gets an older version after any failed load, so it may be 8.8 after all, which the long form crashes.
-  const bool guessed = !valkey && version > storage::kRdbVersion && version < storage::kRdbVersionOfReleasedEntries;
+  // Redis 8.8, which the long form crashes, gets an older version after a failed load and without repl-rdb-channel.
+  const bool guessed = replica && !valkey && version < storage::kRdbVersionOfReleasedEntries;
   if (guessed && configured_backlen != storage::Backlen::kLong && storage::DependsOnBacklen(item)) {
     return ReplicaCannotHold(item.key,
                              "a stream field or value of 16378, 2097146 or 268435450 bytes needs Redis 8.8, unless "

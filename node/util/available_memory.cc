@@ -1,5 +1,7 @@
 #include "node/util/available_memory.h"
 
+#include <linux/magic.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -53,6 +55,11 @@ size_t SystemMemory() {
 size_t ContainerMemory() {
   const size_t limit = SystemMemory();
   return limit < PhysicalMemory() ? limit : 0;
+}
+
+bool IsInMemory(const std::string& dir) {
+  struct statfs system {};
+  return statfs(dir.c_str(), &system) == 0 && system.f_type == TMPFS_MAGIC;
 }
 
 size_t AvailableMemory(const std::string& root) {

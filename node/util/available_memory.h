@@ -15,6 +15,8 @@ size_t AvailableMemory(const std::string& root = "");
 size_t SystemMemory();
 // The same if the limit is that of a cgroup; otherwise 0.
 size_t ContainerMemory();
+// Whether the directory is on a tmpfs, whose files count against that limit.
+bool IsInMemory(const std::string& dir);
 
 }  // namespace skein::node
 

@@ -12,6 +12,7 @@
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/output.h"
+#include "ops/admin/base/server_names.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
 #include "ops/admin/findings.h"
@@ -123,9 +124,9 @@ Health HealthOf(const NodeStatus& node, const NodeStatuses& nodes) {
   if (node.state == State::kDown) return {"down", Style::kRed};
   if (IsWrongNode(node.error)) return {"another node has this address", Style::kRed};
   if (node.state == State::kSilent) {
-    return {absl::IsUnavailable(node.error) && ErrorOf(node.error) == ServerError::kNone ? "does not answer"
-                                                                                         : Message(node.error),
-            Style::kRed};
+    const bool silent =
+        absl::IsUnavailable(node.error) && ErrorOf(node.error) == ServerError::kNone && !IsUntrusted(node.error);
+    return {silent ? "does not answer" : Message(node.error), Style::kRed};
   }
   if (node.state == State::kLoading) {
     return {node.loaded_percent.empty() ? "loading" : "loading " + node.loaded_percent + " %", Style::kYellow};

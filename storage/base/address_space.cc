@@ -107,6 +107,21 @@ bool ProbeSharedArena(size_t bytes, size_t left) {
   return (left < bytes || left - bytes >= kAddressSpaceMargin / 2) && AllocateAndFree(bytes);
 }
 
+bool FitsResidentLimit(size_t bytes) {
+  constexpr size_t kMargin = size_t{16} << 20;  // for small allocations, and the kernel's memory for this process
+  const size_t limit = address_space_internal::resident_limit.load(std::memory_order_relaxed);
+  const auto fits = [&] {
+    uint64_t kilobytes = 0;
+    return !ReadSystemNumber("/proc/self/status", "RssAnon:", &kilobytes) ||
+           bytes <= limit - std::min<size_t>(limit, (kilobytes << 10) + kMargin);
+  };
+  if (limit == 0 || fits()) return true;
+  // Freed pages stay resident for a while.
+  if (mallctl != nullptr)
+    mallctl(("arena." + std::to_string(MALLCTL_ARENAS_ALL) + ".purge").c_str(), nullptr, nullptr, nullptr, 0);
+  return fits();
+}
+
 bool Refuse() {
   last_refusal.store(Clock::now());
   refusal_count.fetch_add(1);
@@ -119,9 +134,11 @@ namespace address_space_internal {
 
 // Every write reads this, so it does not share a cache line with a variable that changes often.
 alignas(64) std::atomic<size_t> measured{SIZE_MAX};
+alignas(64) std::atomic<size_t> resident_limit{0};
 
 bool Probe(size_t bytes) {
   if (bytes < kLargeAllocation) return own_arena == 0 || ProbeForSmallWork() || Refuse();
+  if (!FitsResidentLimit(bytes)) return false;
   const size_t left = MeasureAddressSpace();
   if (left == SIZE_MAX || (left - std::min(left, kAddressSpaceMargin)) / kAmpleFactor >= bytes) return true;
   return (own_arena != 0 ? ProbeOwnArena(bytes) : ProbeSharedArena(bytes, left)) || Refuse();
@@ -137,7 +154,16 @@ size_t MeasureAddressSpace() {
   return left;
 }
 
+void SetResidentLimit(size_t bytes) {
+  std::atomic<size_t>& limit = address_space_internal::resident_limit;
+  if (limit.load(std::memory_order_relaxed) != bytes) limit.store(bytes, std::memory_order_relaxed);
+}
+
 absl::Status AllocationRefusal(size_t bytes) {
+  if (!IsAddressSpaceLimited() && MayRefuseMemory()) {
+    return absl::ResourceExhaustedError("cannot allocate " + std::to_string(bytes) +
+                                        " bytes within the container's memory limit; raise that limit");
+  }
   return absl::ResourceExhaustedError("cannot allocate " + std::to_string(std::max(bytes, kSmallestProbe)) +
                                       " bytes: the process is near the limit of its address space; raise ulimit -v, "
                                       "ulimit -d or the system's commit limit");

@@ -2,7 +2,8 @@
 //
 // Linux refuses memory under RLIMIT_AS, RLIMIT_DATA and strict overcommit. These limits count mapped addresses, which
 // the allocator reuses but never returns. Work that can fail therefore asks first, and is refused while a margin is
-// left for the small allocations of all other work. A cgroup refuses nothing, so only maxmemory protects from it.
+// left for the small allocations of all other work. A cgroup refuses nothing and kills the process instead, so large
+// amounts are also compared with the limit that SetResidentLimit has given.
 //
 // Any thread may call these functions.
 #ifndef SKEIN_STORAGE_BASE_ADDRESS_SPACE_H_
@@ -23,7 +24,7 @@ inline constexpr size_t kLargeAllocation = size_t{1} << 20;
 inline constexpr size_t kCopiesOfWrite = 3;
 
 namespace address_space_internal {
-extern std::atomic<size_t> measured;
+extern std::atomic<size_t> measured, resident_limit;
 bool Probe(size_t bytes);
 }  // namespace address_space_internal
 
@@ -33,6 +34,13 @@ size_t MeasureAddressSpace();
 inline size_t LastMeasuredAddressSpace() { return address_space_internal::measured.load(std::memory_order_relaxed); }
 inline bool IsAddressSpaceLimited() { return LastMeasuredAddressSpace() != SIZE_MAX; }
 inline bool IsAddressSpaceLow() { return LastMeasuredAddressSpace() < 2 * kAddressSpaceMargin; }
+
+// Refuses large allocations that would take the resident memory of the process past `bytes`. 0 means no limit.
+void SetResidentLimit(size_t bytes);
+// Whether CanAllocate can refuse anything, so that an estimate is worth computing.
+inline bool MayRefuseMemory() {
+  return IsAddressSpaceLimited() || address_space_internal::resident_limit.load(std::memory_order_relaxed) != 0;
+}
 
 // Whether the calling thread can allocate `bytes` now. Near the limit, this moves the addresses into the thread's arena
 // of the allocator, so that another loop cannot take them first.

@@ -4,7 +4,10 @@
 
 #include <algorithm>
 #include <map>
+#include <vector>
 
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "glog/logging.h"
 #include "storage/base/runbook.h"
 #include "storage/folder/layout.h"
@@ -25,8 +28,12 @@ absl::Status SnapshotInUse(const std::string& path) {
                                        SeeRunbook("folder-in-use"));
 }
 
-std::string RecordedAofOwner(const DataSetOptions& options) {
-  return FileSystemOf(options)->ReadFile(LockPath(options), NAME_MAX).value_or("");
+constexpr size_t kMaxOwnerNames = 8;
+
+// The first name is the oldest.
+std::vector<std::string> RecordedAofOwner(const DataSetOptions& options) {
+  const std::string text = FileSystemOf(options)->ReadFile(LockPath(options), kMaxOwnerNames * PATH_MAX).value_or("");
+  return absl::StrSplit(text, '\n', absl::SkipEmpty());
 }
 
 std::string PathOfOwner(const DataSetOptions& options, std::string_view name, std::string owner,
@@ -69,19 +76,29 @@ absl::Status SnapshotClaim::Take() {
 }
 
 void RecordAofOwner(const DataSetOptions& options) {
-  const std::string& owner = options.save.rdb_name;
-  if (RecordedAofOwner(options) == owner) return;
+  std::vector<std::string> names = RecordedAofOwner(options);
+  if (std::ranges::count(names, options.save.rdb_name) != 0) return;
+  // The first name stays, because it is probably the one in the configuration file.
+  if (names.size() >= kMaxOwnerNames) names.erase(names.begin() + 1);
+  names.push_back(options.save.rdb_name);
   // The file is written in place, because a new file would not be locked.
   const absl::StatusOr<std::unique_ptr<File>> file =
       FileSystemOf(options)->Open(LockPath(options), FileSystem::Mode::kReplace);
-  absl::Status status = file.ok() ? (*file)->WriteAt(0, owner) : file.status();
+  absl::Status status = file.ok() ? (*file)->WriteAt(0, absl::StrJoin(names, "\n")) : file.status();
   if (status.ok()) status = (*file)->Sync();
   LOG_IF(WARNING, !status.ok()) << "cannot record the owner of the AOF: " << status.message();
 }
 
-std::string OtherAofOwner(const DataSetOptions& options) {
-  std::string owner = RecordedAofOwner(options);
-  return owner != options.save.rdb_name ? owner : "";
+absl::Status CheckAofOwner(const DataSetOptions& options) {
+  const std::vector<std::string> names = RecordedAofOwner(options);
+  if (names.empty() || std::ranges::count(names, options.save.rdb_name) != 0 ||
+      !FileSystemOf(options)->Exists(AppendDir(options)).value_or(true)) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(AppendDir(options) + ": was written by a server with dbfilename " +
+                                       names.front() +
+                                       "; set another appenddirname, or if that was this server, delete " +
+                                       LockPath(options) + SeeRunbook("folder-in-use"));
 }
 
 std::string DataFilePath(const DataSetOptions& options, std::string_view name) {

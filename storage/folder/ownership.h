@@ -34,10 +34,11 @@ class SnapshotClaim {
   std::unique_ptr<FileLock> lock_ ABSL_GUARDED_BY(mutex_);
 };
 
-// Records in the AOF's lock file that the AOF belongs to the server with this dbfilename. Needs the AOF's lock.
+// Records in the AOF's lock file that the AOF belongs to the server with this dbfilename. The file keeps a few earlier
+// names, because a running server can change its name without saving that change. Needs the AOF's lock.
 void RecordAofOwner(const DataSetOptions& options);
-// The recorded dbfilename if it differs from that of `options`; otherwise empty.
-std::string OtherAofOwner(const DataSetOptions& options);
+// Fails if an AOF exists that a server with another dbfilename has written.
+absl::Status CheckAofOwner(const DataSetOptions& options);
 
 // The path of `name`, a file in options.dir that belongs to the data, or to the cluster node. Its name begins with
 // dbfilename, or with cluster-config-file, unless that directive has its default value.

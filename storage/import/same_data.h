@@ -10,8 +10,16 @@
 
 namespace skein::storage {
 
-// Whether the RDB file holds exactly what the shards do. A missing file holds nothing, and a damaged one never matches.
-bool DumpHoldsTheSame(const DataSetOptions& options, const std::vector<std::unique_ptr<Shard>>& shards);
+enum class Likeness {
+  kExact,
+  // Redis does not log every change to a stream or a HyperLogLog, so its own two files can differ in these. Only the
+  // last ID of a stream counts, and only the name of a HyperLogLog.
+  kOfRedisFiles,
+};
+
+// Whether the RDB file holds what the shards do. A missing file holds nothing, and a damaged one never matches.
+bool DumpHoldsTheSame(const DataSetOptions& options, const std::vector<std::unique_ptr<Shard>>& shards,
+                      Likeness likeness = Likeness::kExact);
 
 }  // namespace skein::storage
 

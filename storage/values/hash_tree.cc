@@ -19,9 +19,9 @@ constexpr size_t kHashLeafRoom = 1016;
 constexpr size_t kHashJoinBelow = kHashLeafRoom / 3;
 constexpr size_t kHashJoinUpTo = kHashLeafRoom * 3 / 4;
 
-// The order is that of the upper 32 bits of the hash, which is all that a cursor has room for. Pairs of one order stand
-// in one leaf. The lowest eight bits are the tag.
-constexpr int kOrderShift = 32;
+// The order is that of the upper 27 bits of the hash, which keeps a client's cursor within 14 digits. Pairs of one
+// order stand in one leaf. The lowest eight bits are the tag.
+constexpr int kOrderShift = 37;
 constexpr uint64_t kEnd = uint64_t{1} << (64 - kOrderShift);
 uint64_t OrderOf(uint64_t hash) { return hash >> kOrderShift; }
 

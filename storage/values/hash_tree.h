@@ -42,7 +42,7 @@ class HashTree : public SharedTree<HashTree> {
   void ForEach(Visit fn) const;
   void ForEachPiece(VisitPiece fn) const;
   // Visits complete leaves from `cursor` on, until `count` fields have been visited. Returns the next cursor, which has
-  // 32 bits and is 0 at the start and the end. A field that exists throughout the scan is always visited.
+  // 27 bits and is 0 at the start and the end. A field that exists throughout the scan is always visited.
   uint64_t Scan(uint64_t cursor, size_t count, Visit fn) const;
   // The leaf of the field at this rank, < size(), in the order of ForEach. *rank becomes its place there.
   PackedPairs PieceAt(uint64_t* rank) const;

@@ -18,6 +18,11 @@ def linked(node: harness.Node) -> bool:
     return replication(node).get("master_link_status") == "up"
 
 
+def held_keys(node: harness.Node) -> int:
+    """Like DBSIZE over all databases, but also for a replica that serves no reads yet."""
+    return sum(int(line.split(",")[0].removeprefix("keys=")) for line in node.info("keyspace").values())
+
+
 def follow(replica: harness.Node, primary: harness.Node) -> None:
     assert replica.call("REPLICAOF", "127.0.0.1", primary.port) == b"OK"
     await_that(lambda: linked(replica), lambda: "no link: %s\n%s" % (replication(replica), replica.log_text()[-2000:]))

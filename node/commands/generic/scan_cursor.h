@@ -4,11 +4,13 @@
 // process. A cursor therefore names the process that issued it, and any other process restarts the scan. The cursor
 // counts these restarts, because a client that alternates between nodes would otherwise never finish.
 //
-//     bits 0..31    the position
-//     bits 32..33   the number of restarts
-//     bits 34..52   a fingerprint, never 0, of the process and its number of storage shards, which a replica can change
+//     bits 0..13    the low bits of the position, which are the slot in a scan of keys
+//     bits 14..32   a fingerprint, never 0, of the process and its number of storage shards, which a replica can change
+//     bits 33..50   the rest of the position
+//     bits 51..52   the number of restarts
 //
-// The higher bits stay clear, because some clients keep a cursor in a double.
+// The higher bits stay clear, because some clients keep a cursor in a double. The fields that are usually small come
+// last, because Lua prints only 14 digits of a number.
 #ifndef SKEIN_NODE_COMMANDS_GENERIC_SCAN_CURSOR_H_
 #define SKEIN_NODE_COMMANDS_GENERIC_SCAN_CURSOR_H_
 
@@ -32,8 +34,8 @@ class ScanCursor {
 
   // Where this call starts.
   uint64_t position() const { return position_; }
-  // How many elements this call visits if the client asks for `count`. A restart visits more, so that a small scan
-  // ends however often it moves.
+  // How many elements this call visits if the client asks for `count`. Each restart visits more, so that a scan
+  // of up to a million elements ends however often it moves.
   int64_t Count(int64_t count) const;
   // The cursor for the position at which this call has stopped; 0 stays 0. If there is none, reply kTooManyRestarts.
   std::optional<uint64_t> Next(uint64_t position) const;

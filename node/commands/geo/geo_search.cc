@@ -117,7 +117,7 @@ void RunGeoQuery(Call& call, GeoSyntax syntax) {
   if (set) {
     const geo::Area area = AreaOfQuery(*query);
     const size_t limit = query->any ? query->count : SIZE_MAX;
-    const size_t most = storage::IsAddressSpaceLimited() ? std::min(limit, CountGeoCandidates(*set, area)) : 0;
+    const size_t most = storage::MayRefuseMemory() ? std::min(limit, CountGeoCandidates(*set, area)) : 0;
     if (!CheckAddressSpace(call, 2 * most * kMemoryPerElement)) return;
     FindGeoMatches(*set, area, limit, &texts, &matches);
   }

@@ -8,6 +8,9 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "glog/logging.h"
 #include "node/acl/access_control.h"
 #include "node/acl/visibility.h"
@@ -27,6 +30,7 @@
 #include "node/config/text.h"
 #include "node/migration/slot_migrations.h"
 #include "node/replication/replication.h"
+#include "node/stats/command_logs.h"
 #include "node/stats/secrets.h"
 
 namespace skein::node {
@@ -235,12 +239,22 @@ void WriteLogEntry(const AclLog::Entry& entry, int64_t now_ms, ReplyWriter& repl
   number("timestamp-last-updated", entry.updated_ms);
 }
 
+// The other fields stay, because client libraries fail without them.
+std::string AnonymousClientInfo(const std::string& info) {
+  std::vector<std::string> fields = absl::StrSplit(info, ' ');
+  for (std::string& field : fields) {
+    if (field.starts_with("addr=")) field = absl::StrCat("addr=", std::string(kUnknownAddress));
+    if (field.starts_with("name=")) field = "name=";
+  }
+  return absl::StrJoin(fields, " ");
+}
+
 void HideOtherUsersData(const User& reader, AclLog::Entry* entry) {
   using Reason = Denial::Reason;
   // A failed login may come from anybody.
   if (entry->user == reader.name() && entry->reason < Reason::kPassword) return;
   const Visibility visibility(reader);
-  if (!visibility.all_keys()) entry->client.clear();
+  if (!visibility.all_keys()) entry->client = AnonymousClientInfo(entry->client);
   // An entry does not say in which database its key is.
   if ((entry->reason == Reason::kKey && !visibility.all_keys()) ||
       (entry->reason == Reason::kChannel && !visibility.ShowsChannel(entry->object)))

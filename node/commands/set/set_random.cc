@@ -42,7 +42,7 @@ void PopSeveral(Call& call) {
     IntText scratch;
     for (const uint64_t place : places) visit(set->At(place, &scratch));
   };
-  if (storage::IsAddressSpaceLimited()) {
+  if (storage::MayRefuseMemory()) {
     size_t bytes = 0;
     for_each_chosen([&](std::string_view member) { bytes += MemoryToWrite(member.size(), 1); });
     if (!CheckAddressSpace(call, bytes)) return;

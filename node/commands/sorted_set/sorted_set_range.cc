@@ -220,7 +220,7 @@ void RunZrangestore(Call& call) {
   const std::optional<SortedSet> set = AsSortedSet(call, source, &refused);
   if (refused || !MayLogNew(call)) return;
   const RankRange ranks = set ? query.In(*set) : RankRange();
-  if (ranks.size() != 0 && storage::IsAddressSpaceLimited()) {
+  if (ranks.size() != 0 && storage::MayRefuseMemory()) {
     size_t bytes = 0;
     set->ForEach(ranks, /*backwards=*/false, [&](const storage::ScoredMember& one) { bytes += one.member.size(); });
     if (!CheckAddressSpace(call, MemoryToWrite(bytes, ranks.size()))) return;

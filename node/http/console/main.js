@@ -146,7 +146,7 @@ async function look() {
   } catch (error) {
     if (mine !== round) return;
     const refused = error instanceof HttpError && error.status === UNAUTHORIZED;
-    if (refused && !state.cluster) return showLogin(hasLogin() ? error.message : notice);
+    if (refused && !state.cluster) return showLogin(hasLogin() ? error.message : "");
     state.failed = explain(error);
   }
   show();
@@ -171,4 +171,6 @@ addEventListener("unauthorized", () => {
   endLogin(hasLogin() ? "The node no longer accepts your login." : "The node now requires a login.");
 });
 watchChoices(show);
-look();
+// A browser that has asked for a password itself would send it again, and so undo the log-out.
+if (notice) showLogin(notice);
+else look();

@@ -70,9 +70,14 @@ void CopyFiles::UpdateOrigins(const bus::Topology& topology) {
   origin_file_.Save(std::move(origins), std::max(kShortestPeriodMs, config->cluster_node_timeout / 2));
 }
 
-void CopyFiles::UpdateStandaloneOrigin() {
+void CopyFiles::UpdateStandaloneOrigin(bool following) {
   DataOrigin origin = copy_->origins().Of(0);
   if (!origin.known() || origin.history.empty() || node_->data().aside()) return;
+  // A promoted node may restart with its old replicaof. That primary must then show that it has this node's writes.
+  if (!following && origin.run_id != node_->process().run_id) {
+    origin.run_id = node_->process().run_id;
+    copy_->origins().Set(0, origin);
+  }
   origin.current_ms = 0;  // Only elections need the age, so the file is written only when the origin changes.
   origin_file_.Save({std::move(origin)}, /*period_ms=*/0);
 }

@@ -25,7 +25,7 @@ class CopyFiles {
   void Load(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms, bool quorum);
   // Loop 0. These write what has changed, in the background.
   void UpdateOrigins(const bus::Topology& topology);
-  void UpdateStandaloneOrigin();
+  void UpdateStandaloneOrigin(bool following);
   void UpdateFolderId(const bus::QuorumStatus& quorum, const role::Role& role);
   void UpdateSyncedOffsets(const bus::QuorumStatus& quorum);
   // Call after the data set has been exchanged, while all loops are paused.

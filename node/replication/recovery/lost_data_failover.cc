@@ -87,10 +87,13 @@ void LostDataFailover::Report(const std::string& obstacle) {
 void LostDataFailover::ReportStandalone() {
   const std::optional<Upstream> primary = role_->get()->primary;
   if (!primary.has_value()) return;
+  // Subscribers get none of the primary's messages for as long as this lasts.
+  Broker& broker = node_->flows_of(0).locks()->outbox().broker();
+  EventLoop::Current()->WakeLater(broker.NoteLossUpstream(ReadMonoMs()));
   SetStatus(
-      "the primary has restarted, and may lack writes that this replica has; this replica keeps its copy and does not "
+      "after a restart, the primary may lack writes that this replica has; this replica keeps its copy and does not "
       "replicate. To keep this copy, run REPLICAOF NO ONE here and make the primary a replica of this node, which "
-      "discards the primary's writes since its restart. To discard this copy, run REPLICAOF NO ONE and then "
+      "discards the writes that only the primary has. To discard this copy, run REPLICAOF NO ONE and then "
       "REPLICAOF " +
       primary->host + " " + std::to_string(primary->port) + " here");
 }

@@ -50,10 +50,14 @@ storage::Lsn OriginBoard::RankOf(uint32_t shard, storage::Lsn end) const {
 
 void OriginBoard::NoteKeys(const storage::Shard& shard) {
   if (shard.loading()) return;
-  uint64_t keys = 0;
-  for (const uint32_t db : shard.database_ids()) keys += shard.KeyCount(db);
+  uint64_t keys = 0, expiring = 0;
+  for (const uint32_t db : shard.database_ids()) {
+    keys += shard.KeyCount(db);
+    expiring += shard.ExpiringKeyCount(db);
+  }
   const storage::MutexLock lock(&mutex_);
   entries_[shard.index()].keys = keys;
+  entries_[shard.index()].lasting_keys = keys - expiring;
 }
 
 void OriginBoard::SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms) {
@@ -130,10 +134,10 @@ std::vector<DataOrigin> OriginBoard::All() const {
 
 bool OriginBoard::Any(bool Entry::*flag) const { return std::ranges::any_of(entries_, flag); }
 
-uint64_t OriginBoard::keys() const {
+uint64_t OriginBoard::Sum(uint64_t Entry::*count) const {
   const storage::MutexLock lock(&mutex_);
   uint64_t sum = 0;
-  for (const Entry& entry : entries_) sum += entry.keys;
+  for (const Entry& entry : entries_) sum += entry.*count;
   return sum;
 }
 

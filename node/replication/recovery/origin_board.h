@@ -43,8 +43,9 @@ class OriginBoard {
 
   DataOrigin Of(uint32_t shard) const;
   std::vector<DataOrigin> All() const;
-  uint64_t keys() const;
-  bool has_keys() const { return keys() != 0; }
+  bool has_keys() const { return Sum(&Entry::keys) != 0; }
+  // The number of keys without a TTL.
+  uint64_t lasting_keys() const { return Sum(&Entry::lasting_keys); }
   bool shard_has_slots() const;
   // Whether any flow refuses a full synchronization.
   bool refusing() const;
@@ -62,11 +63,12 @@ class OriginBoard {
  private:
   struct Entry {
     DataOrigin origin;
-    uint64_t keys = 0;
+    uint64_t keys = 0, lasting_keys = 0;
     bool refusing = false;
     storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
     std::optional<storage::Lsn> shared;   // see SetOutdated
   };
+  uint64_t Sum(uint64_t Entry::*count) const;
   bool Any(bool Entry::*flag) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void UpdateLacksCopy() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 

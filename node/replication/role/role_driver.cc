@@ -131,7 +131,10 @@ void RoleDriver::Do(const role::BeginReigns& effect) {
   // Each loop writes only its own elements.
   const auto ends = std::make_shared<std::vector<storage::Lsn>>(node_->shard_count());
   const auto errors = std::make_shared<std::vector<std::string>>(node_->loop_count());
-  const bool restored = effect.unconfirmed && node_->data().report().restored;
+  // A standalone replica that has not heard from its primary has only its files, which its own replicas may be ahead
+  // of.
+  const bool restored =
+      node_->config()->cluster_enabled ? effect.unconfirmed && node_->data().report().restored : !copy_->was_linked();
   const auto begin = [=](LoopReplication& loop) {
     loop.TakeRest();
     loop.Follow(std::nullopt);

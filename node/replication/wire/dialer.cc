@@ -67,7 +67,8 @@ absl::StatusOr<Dialer::Next> Dialer::Advance() {
     getsockopt(fd(), SOL_SOCKET, SO_ERROR, &error, &size);
     if (error != 0) return Unreachable(error);
     if (tls_ == nullptr) return Next::kDone;
-    channel_->set_tls(bus::TlsStream::Create(tls_, fd(), bus::TlsStream::Role::kDial, IsAddress(host_) ? "" : host_));
+    const std::string name = IsAddress(host_) && !verifies_address_ ? "" : host_;
+    channel_->set_tls(bus::TlsStream::Create(tls_, fd(), bus::TlsStream::Role::kDial, name));
   }
   const int result = channel_->tls()->Handshake();
   if (result == 0) return Next::kDone;

@@ -30,6 +30,9 @@ class Dialer {
         source_(std::move(source)),
         tls_(std::move(tls)) {}
 
+  // Requires a certificate for `host` even if that is an IP address. A host name is always verified.
+  void VerifyAddress() { verifies_address_ = true; }
+
   // Returns Unavailable if the address cannot be reached or refuses the connection.
   absl::StatusOr<Next> Advance();
   // Valid only after the first Advance.
@@ -42,6 +45,7 @@ class Dialer {
 
   const std::string host_, ip_, port_, source_;
   const bus::TlsContextPtr tls_;
+  bool verifies_address_ = false;
   std::unique_ptr<FlowChannel> channel_;
 };
 

@@ -100,6 +100,7 @@ void FlowDial::Connect() {
   // A cluster node at maxclients recognizes its replicas by their addresses.
   std::string source = upstream_.id.empty() ? std::string() : bus::SourceFor(loop_->config().bind, address);
   dialer_.emplace(upstream_.host, address, std::to_string(upstream_.port), std::move(tls), std::move(source));
+  if (upstream_.id.empty() && loop_->config().tls_verify_addresses) dialer_->VerifyAddress();
   AdvanceDialer();
 }
 

@@ -191,7 +191,7 @@ absl::Status Connection::Handshake(const Access& access) {
   absl::Status named =
       access.names->Check(SSL_get0_peer_certificate(tls_), address_, /*is_entry=*/access.identities == nullptr);
   if (named.ok()) return named;
-  return failure_ = absl::Status(named.code(), fmt::format("{} is not trusted: {}", address_.Text(), Message(named)));
+  return failure_ = Untrusted(address_, named);
 }
 
 absl::Status Connection::Fail(std::string_view why) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "absl/strings/match.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "ops/aof_tool/text.h"
@@ -14,6 +15,7 @@ namespace skein::admin {
 namespace {
 
 constexpr size_t kMaxEntryHosts = 64, kMaxNamesInError = 4;
+constexpr char kNotTrusted[] = " is not trusted: ";
 
 bool IsCertificateFor(X509* certificate, std::string host) {
   if (!IsHostName(host)) return X509_check_ip_asc(certificate, host.c_str(), 0) == 1;
@@ -26,6 +28,12 @@ std::string BytesOfAsn1(const ASN1_STRING* text) {
 }
 
 }  // namespace
+
+absl::Status Untrusted(const Address& address, const absl::Status& why) {
+  return {why.code(), address.Text() + kNotTrusted + std::string(why.message())};
+}
+
+bool IsUntrusted(const absl::Status& error) { return absl::StrContains(error.message(), kNotTrusted); }
 
 bool IsHostName(const std::string& host) {
   in_addr ignored{};

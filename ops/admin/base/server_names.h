@@ -42,6 +42,10 @@ class ServerNames {
   std::multimap<Address, std::string> host_names_ ABSL_GUARDED_BY(mutex_);
 };
 
+// The error for a server that has failed Check, and whether an error is one.
+absl::Status Untrusted(const Address& address, const absl::Status& why);
+bool IsUntrusted(const absl::Status& error);
+
 // Whether the host is not an IP address.
 bool IsHostName(const std::string& host);
 // The certificate's DNS names and IP addresses, and its common name if it has no DNS name.

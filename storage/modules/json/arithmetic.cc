@@ -76,7 +76,10 @@ std::string_view Compute(Operation operation, std::string_view value, std::strin
   if (is_integer(value) && is_integer(operand)) return ComputeIntegers(operation, value, operand, result);
   const double a = Number::Of(value).real, b = Number::Of(operand).real;
   if (!may_round) {
-    const bool large_counter = operation == Operation::kAdd && is_integer(value) && std::fabs(a) >= kFirstSparseDouble;
+    const auto is_large = [&](std::string_view text, double real) {
+      return is_integer(text) && std::fabs(real) >= kFirstSparseDouble;
+    };
+    const bool large_counter = operation == Operation::kAdd && (is_large(value, a) || is_large(operand, b));
     if (large_counter || !SuitsDouble(value, a) || !SuitsDouble(operand, b)) return kWouldLoseDigits;
   }
   const double real = operation == Operation::kAdd ? a + b : operation == Operation::kMultiply ? a * b : std::pow(a, b);

@@ -265,6 +265,11 @@ class Evaluator {
     if (filter.kind == Filter::Kind::kOr) return std::any_of(filter.terms.begin(), filter.terms.end(), holds);
     if (filter.kind == Filter::Kind::kAnd) return std::all_of(filter.terms.begin(), filter.terms.end(), holds);
     if (filter.kind == Filter::Kind::kNot) return !holds(filter.terms.front());
+    // A negation would otherwise select everything because of a misspelled path.
+    if (filter.kind == Filter::Kind::kMatches && filter.right.from_root && semantics_ == Semantics::kSkein &&
+        !AnyOf(filter.right, current, [](const Value&) { return true; })) {
+      return error_.empty() && Fail(Pattern::kInvalid);
+    }
     const bool any = AnyOf(filter.left, current, [&](const Value& left) {
       return filter.kind == Filter::Kind::kExists || AnyOf(filter.right, current, [&](const Value& right) {
                if (filter.kind == Filter::Kind::kMatches)

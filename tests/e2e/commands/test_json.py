@@ -344,10 +344,11 @@ def test_long_numbers_in_replies_and_comparisons(client: resp.Client) -> None:
 
 
 def test_arithmetic_and_writes_refuse_what_they_would_round(client: resp.Client) -> None:
-    document = b"[1,123456789012345678901,0.1234567890123456789012]"
+    document = b"[1,123456789012345678901,0.1234567890123456789012,1.0]"
     client.call("JSON.SET", "k", "$", document)
     for command, error in [("NUMINCRBY k $[*] 1", "lose digits"), ("NUMMULTBY k $[:2] 1.0", "lose digits"),
                            ("NUMINCRBY k $[0] 0.1234567890123456789012", "lose digits"),
+                           ("NUMINCRBY k $[3] 9007199254740992", "lose digits"),
                            ("NUMMULTBY k $[:2] 123456789012345678901", "overflow"),
                            ("SET k $[0] " + "9" * 400, "out of range"), ("SET k $[0] 0." + "3" * 1000, "1000 char")]:
         with pytest.raises(resp.Error, match=error):
@@ -367,7 +368,8 @@ def test_a_double_with_extra_digits_is_still_that_double(client: resp.Client) ->
 @pytest.mark.parametrize("condition, error", [
     ('!(@.name =~ "(keep")', "invalid: missing \\)"), ('@.none =~ "(?!keep)"', "invalid"),
     ("!(@.name =~ 5)", "must be a string"), ("!(@.name =~ $[0].pattern)", "invalid"),
-    ("!(@.name =~ $[0].n)", "invalid"), ("false", "only a literal"), ("@.n == 2 || 3", "only a literal"),
+    ("!(@.name =~ $[0].n)", "invalid"), ("!(@.name =~ $[0].none)", "invalid"),
+    ("false", "only a literal"), ("@.n == 2 || 3", "only a literal"),
 ])
 def test_a_mistake_in_a_filter_is_an_error(client: resp.Client, condition: str, error: str) -> None:
     document, path = text([{"name": "keep", "pattern": "[", "n": 1}, {"name": "drop"}]), "$[?(%s)]" % condition

@@ -100,19 +100,32 @@ def test_a_scan_survives_changes_of_encoding(make_node: MakeNode) -> None:
 
 
 @pytest.mark.parametrize("count", [600, COUNT])
-def test_a_client_that_alternates_between_nodes_finishes_or_gets_an_error(make_node: MakeNode, count: int) -> None:
+def test_a_client_that_alternates_between_nodes_finishes(make_node: MakeNode, count: int) -> None:
     primary, replica = clusters.form([make_node(), make_node()], "P0")
     fill(primary, count)
     caught_up(primary, replica)
     with primary.client() as one, replica.client() as other:
         other.call("READONLY")
         for command in [*SCANS, "CLUSTERSCAN"]:
-            if count < 1000:
-                assert Scan(command).finish([one, other]) >= names(count), command
-                continue
-            with pytest.raises(resp.Error, match="moved between nodes too often"):
-                Scan(command).finish([one, other])
-            assert Scan(command).finish([other]) >= names(count), command
+            assert Scan(command).finish([one, other]) >= names(count), command
+
+
+@pytest.mark.slow
+def test_a_very_large_scan_that_alternates_between_nodes_gets_an_error(make_node: MakeNode) -> None:
+    nodes = [make_node(cluster_enabled="no").start() for _ in range(2)]
+    for node in nodes:
+        node.call("EVAL", "for i = 1, 1.1e6 do redis.call('SADD', KEYS[1], i) end", 1, "set")
+    with pytest.raises(resp.Error, match="moved between nodes too often"):
+        Scan("SSCAN set").finish(nodes)
+
+
+def test_a_cursor_survives_the_14_digits_of_lua(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no").start()
+    fill(node)
+    for command in SCANS:
+        scan = Scan(command)
+        while scan.step(node):
+            assert node.call("EVAL", "return tostring(tonumber(ARGV[1]))", 0, scan.cursor) == scan.cursor
 
 
 def test_restarts_in_different_slots_do_not_add_up(make_node: MakeNode) -> None:
@@ -133,7 +146,4 @@ def test_a_cursor_of_the_previous_release_misses_nothing(make_node: MakeNode) ->
     fill(old)
     fill(new)
     for scan in halfway(old):
-        try:
-            assert scan.finish([new]) >= names(COUNT)
-        except resp.Error as error:  # its position can look like a count of restarts
-            assert "too often" in str(error)
+        assert scan.finish([new]) >= names(COUNT)

@@ -171,6 +171,17 @@ def test_a_script_that_builds_key_names_does_not_start_in_a_migrating_slot(make_
         assert client.call(*calls[0]) == b"OK"
 
 
+def test_a_key_that_has_moved_away_does_not_suggest_that_nothing_happened(make_cluster: Any) -> None:
+    source, target = make_cluster(2)
+    debited, credited = migrations.tags_of([1, 2])
+    target.call("CLUSTER", "SETSLOT", 2, "IMPORTING", source.node_id())
+    for step, state in enumerate(["MIGRATING", "NODE"], 1):
+        source.call("CLUSTER", "SETSLOT", 2, state, target.node_id())
+        assert answer(source, "EVAL", TRANSFER, 1, debited, credited).startswith("INDOUBT The script has not finished")
+        assert int(source.call("GET", debited)) == -step
+        assert answer(source, "EVAL", "redis.call('INCR', ARGV[1])", 1, debited, credited).startswith("ERR")
+
+
 @pytest.mark.core
 def test_maxmemory_stops_all_of_a_transaction_or_none(make_alone: Make) -> None:
     node = make_alone().start()

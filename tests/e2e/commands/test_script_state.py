@@ -101,26 +101,21 @@ def test_only_libraries_with_state_wait_for_each_other(clients: list[resp.Client
     assert other.call("FCALL", "next", 1, TAGS[1]) == 2
 
 
-def test_math_random_is_one_sequence(clients: list[resp.Client]) -> None:
-    draw = "math.random(1e9)"
-    expected = clients[0].call("EVAL", "math.randomseed(7) return {%s}" % ", ".join(6 * [draw]), 0)
-    clients[0].call("FUNCTION", "LOAD", library("dice", "", roll="return " + draw))
-    clients[1].call("EVAL", "math.randomseed(7)", 0)
-    assert [client.call(*call) for client in clients
-            for call in (["EVAL", "return " + draw, 0], ["FCALL", "roll", 0])] == expected
+def test_a_seed_lasts_for_one_script(clients: list[resp.Client]) -> None:
+    draw = "return {math.random(1e9), math.random(1e9)}"
+    seeded = clients[0].call("EVAL", "math.randomseed(7) " + draw, 0)
+    for client in clients:
+        assert client.call("EVAL", "math.randomseed(7) " + draw, 0) == seeded
+        client.call("EVAL", "math.randomseed(7)", 0)
+        assert client.call("EVAL", draw, 0) != seeded
 
 
-def test_the_settings_of_cjson_apply_on_all_loops(clients: list[resp.Client]) -> None:
-    def on_all(*call: object) -> set[bytes]:
-        return {client.call(*call) for client in clients}
-
-    encode = "return cjson.encode({1 / 3, cjson.decode('[]')})"
-    clients[0].call("FUNCTION", "LOAD", library("json", "", encode=encode, round="cjson.encode_number_precision(2)"))
-    default = on_all("EVAL", encode, 0)
-    clients[0].call("EVAL", "cjson.encode_number_precision(3)", 0)
-    clients[1].call("EVAL", "cjson.decode_array_with_array_mt(true) cjson.new().encode_number_precision(5)", 0)
-    assert on_all("EVAL", encode, 0) == {b"[0.333,[]]"}
-    assert on_all("FCALL", "encode", 0) == default == {b"[0.33333333333333,{}]"}
-    clients[2].call("FCALL", "round", 0)
-    clients[2].call("SCRIPT", "FLUSH")
-    assert (on_all("EVAL", encode, 0), on_all("FCALL", "encode", 0)) == (default, {b"[0.33,{}]"})
+@pytest.mark.parametrize("ending", ["return 1", "error('stop')"])
+def test_the_settings_of_cjson_last_for_one_script(clients: list[resp.Client], ending: str) -> None:
+    encode = "return cjson.encode({123456, cjson.decode('[]')})"
+    change = "cjson.encode_number_precision(2) cjson.decode_array_with_array_mt(true) "
+    clients[0].call("FUNCTION", "LOAD", library("json", "", encode=encode, change=change + ending))
+    for client in clients:
+        assert client.call("EVAL", change + encode, 0) == b"[1.2e+05,[]]"
+        client.pipeline([["EVAL_RO", change + ending, 0], ["FCALL", "change", 0]])
+        assert client.pipeline([["EVAL", encode, 0], ["FCALL", "encode", 0]]) == 2 * [b"[123456,{}]"]

@@ -250,3 +250,29 @@ def test_the_files_of_a_clean_shutdown_load_with_either_setting(make_node: MakeN
     for path in (folder / "appendonlydir").iterdir():
         os.utime(path, (changed, changed))
     assert typed_keys.content(make_node("data", cluster_enabled="no", appendonly=appendonly).start()) == want
+
+
+@skein_only
+def test_changes_that_redis_does_not_log_are_no_reason_to_refuse(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    folder = tmp_path / "data"
+    with Peer(folder, "--appendonly", "yes", "--save", "3600 1") as peer:
+        peer.call("XADD", "jobs", "1-1", "job", 1)
+        peer.call("XGROUP", "CREATE", "jobs", "workers", 0)
+        for position in ">", "0":  # The second read raises the delivery count.
+            peer.call("XREADGROUP", "GROUP", "workers", "first", "STREAMS", "jobs", position)
+        assert peer.terminate() == 0
+    for path in (folder / "appendonlydir").iterdir():
+        os.utime(path, (1e9, 1e9))
+    assert make_node("data", cluster_enabled="no", appendonly="yes").start().call("XLEN", "jobs") == 1
+
+
+@skein_only
+def test_the_aof_of_a_running_redis_is_left_alone(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    node = make_node("data", cluster_enabled="no", appendonly="yes")
+    with Peer(tmp_path / "data", "--appendonly", "yes") as peer:
+        peer.call("SET", "before", 1)
+        assert node.launch().wait() == 2
+        assert runbooks.Page("folder-in-use").quotes(node.log_text().splitlines()[-1])
+        peer.call("SET", "after", 1)
+        assert peer.terminate() == 0
+    assert node.start().call("DBSIZE") == 2

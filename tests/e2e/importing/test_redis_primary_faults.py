@@ -129,6 +129,7 @@ def test_a_corrupt_rdb_file_leaves_the_data(make_node: MakeNode, listener: socke
     replica.call("REPLICAOF", *listener.getsockname())
     with scripted_link(listener, full_sync(EMPTY_RDB[:-1] + b"x")):
         await_stop(replica, "checksum")
+    replica.call("REPLICAOF", "NO", "ONE")
     assert replica.call("GET", "own") == b"1"
 
 

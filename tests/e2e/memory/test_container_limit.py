@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import tempfile
 from typing import Any
 
 import pytest
@@ -92,3 +93,25 @@ def test_larger_data_is_still_loaded_and_replicated(make_node: MakeNode) -> None
     replica.kill()
     assert fill(replica.start(), 1) == 0 and replica.call("DBSIZE") == 400
     assert replica.call("DEL", "key:0") == 1
+
+
+def test_a_single_command_cannot_exceed_the_limit(make_node: MakeNode) -> None:
+    node = contained(make_node, 256)
+    add = "for i = 1, 1e4 do redis.call('SADD', 'set', string.rep('x', 100) .. ARGV[1] .. ':' .. i) end"
+    for batch in range(70):
+        node.call("EVAL", add, 0, batch)
+    node.call("SET", "bits", os.urandom(1_000_000))
+    with node.client() as client:
+        union, script = client.pipeline([
+            ["SUNIONSTORE", "copy", "set"],
+            ["EVAL", "for i = 1, 4e4 do redis.call('SET', i, string.rep('x', 1e4)) end", 0]])
+        assert "container's memory limit" in str(union) and str(script).startswith("INDOUBT")
+        client.pipeline([["MULTI"], *(["BITOP", "NOT", "not%d" % number, "bits"] for number in range(400)), ["EXEC"]])
+    status = pathlib.Path("/proc/%d/status" % node.process.pid).read_text()
+    peak, reclaimable = (int(status.split(field)[1].split()[0]) * 1024 for field in ("VmHWM:", "RssFile:"))
+    assert peak - reclaimable < 256 * MIB
+
+
+def test_files_on_a_tmpfs_count_against_the_limit(make_node: MakeNode) -> None:
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        assert maxmemory(contained(make_node, 1024, dir=folder, save="3600 1")) == 192 * MIB

@@ -247,7 +247,9 @@ def test_a_redis_8_whose_version_is_in_doubt_gets_no_ambiguous_stream(make_node:
     def interrupted_sync() -> bytes:
         handshake = resp.encode("REPLCONF", "listening-port", 1, "capa", "rdb-channel-repl")
         with socket.create_connection(("127.0.0.1", node.port), TIMEOUT) as link, link.makefile("rb") as stream:
-            link.sendall(handshake + resp.encode("PSYNC", "?", -1))
+            link.sendall(handshake)
+            assert stream.readline() == b"+OK\r\n"
+            link.sendall(resp.encode("PSYNC", "?", -1))
             line = next(line for line in stream if line[:1] in b"$-")
             return stream.read(9) if line.startswith(b"$") else line
 
@@ -256,6 +258,17 @@ def test_a_redis_8_whose_version_is_in_doubt_gets_no_ambiguous_stream(make_node:
     assert b"REDIS0013" not in heads
     node.call("CONFIG", "SET", "rdb-listpack-backlen", "long")
     await_that(lambda: interrupted_sync() == b"REDIS0013")
+
+
+@pytest.mark.extras
+def test_a_redis_that_looks_older_than_it_is_does_not_crash(make_node: MakeNode) -> None:
+    node, replica = start_replica(make_node), start_primary(make_node, "redis-8.8", repl_rdb_channel="no")
+    add_ambiguous_entries(node)
+    replica.call("REPLICAOF", "127.0.0.1", node.port)
+    await_that(lambda: "needs Redis 8.8" in node.info("replication").get("sync_last_refusal", ""))
+    replica.call("CONFIG", "SET", "repl-rdb-channel", "yes")
+    await_that(lambda: replica.info("replication")["master_link_status"] == "up")
+    assert digests(replica) == digests(node)
 
 
 @pytest.mark.upgrade

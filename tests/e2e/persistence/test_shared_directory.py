@@ -8,7 +8,7 @@ import pytest
 import faulty_disk
 import resp
 from conftest import skein_only
-from support import harness, quorum
+from support import harness, quorum, runbooks
 from support.quorum import MakeNode
 from support.waits import await_that
 
@@ -110,12 +110,34 @@ def test_a_renamed_server_does_not_start_without_its_aof(make: MakeNode) -> None
     node = make(appendonly="yes").start()
     node.call("SET", "kept", 1)
     node.kill()
-    node.directives.update(appendonly="no", dbfilename="new.rdb")
-    assert "start once with appendonly yes" in refused(node)
     for appendonly in "yes", "no":
-        node.directives.update(appendonly=appendonly)
-        assert names(node.start()) == [b"kept"]
-        node.kill()
+        node.directives.update(appendonly=appendonly, dbfilename="new.rdb")
+        advice = refused(node).splitlines()[-1]
+        assert runbooks.Page("folder-in-use").quotes(advice)
+    pathlib.Path(advice.split("delete ")[1].split(";")[0]).unlink()
+    assert names(node.start()) == [b"kept"]
+
+
+@pytest.mark.parametrize("name", ["dump.rdb", "new.rdb"])
+def test_a_server_that_is_renamed_while_it_runs_keeps_its_aof(make: MakeNode, name: str) -> None:
+    node = make(appendonly="yes", enable_protected_configs="yes").start()
+    node.call("SET", "kept", 1)
+    node.call("CONFIG", "SET", "dbfilename", "new.rdb")
+    node.kill()
+    node.directives["dbfilename"] = name
+    assert names(node.start()) == [b"kept"]
+
+
+def test_the_aof_of_a_stopped_server_is_not_taken_over(make: MakeNode) -> None:
+    logged, other = make(appendonly="yes", dbfilename="logged.rdb").start(), make(dbfilename="other.rdb").start()
+    logged.call("SET", "logged", 1)
+    logged.terminate()
+    with pytest.raises(resp.Error, match="was written by a server with dbfilename logged.rdb"):
+        other.call("CONFIG", "SET", "appendonly", "yes")
+    other.terminate()
+    other.directives["appendonly"] = "yes"
+    assert "set another appenddirname" in refused(other)
+    assert names(logged.start()) == [b"logged"]
 
 
 @pytest.mark.slow

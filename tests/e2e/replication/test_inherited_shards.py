@@ -11,7 +11,7 @@ from conftest import skein_only
 from support import harness
 from support.cluster_replicas import same
 from support.clusters import replicate
-from support.replicas import Load, caught_up, linked, replication
+from support.replicas import Load, caught_up, held_keys, linked, replication
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -178,10 +178,10 @@ def test_nothing_is_given_up_for_a_primary_that_does_not_send(make_node):
     third.kill()
     await_that(lambda: replica.call("CLUSTER", "REPLICATE", third_id) == b"OK")
     await_that(lambda: int(replication(replica)["master_port"]) == third.port)
-    assert replica.call("DBSIZE") == KEYS and shards(replica) == 2
+    assert held_keys(replica) == KEYS and shards(replica) == 2
     replica.kill()
     replica.start()
-    assert replica.call("DBSIZE") == KEYS and shards(replica) == 2
+    assert held_keys(replica) == KEYS and shards(replica) == 2
 
 
 def test_more_databases_are_inherited(make_node):
@@ -209,6 +209,7 @@ def test_outside_a_cluster_there_is_one_shard(make_node):
     replica.call("SET", "mine", "1")
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
     await_that(lambda: "exactly one" in replica.log_text())
+    replica.call("REPLICAOF", "NO", "ONE")
     assert replica.call("GET", "mine") == b"1" and shards(replica) == 1
 
 

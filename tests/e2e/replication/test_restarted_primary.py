@@ -222,6 +222,68 @@ def test_a_redis_that_restarts_cleanly_is_followed(make_node: Make, kind: str, d
     await_following(replica, primary, 5 if directives is TRANSIENT else KEYS + 5)
 
 
+def test_a_redis_whose_aof_lacks_keys_does_not_erase_its_replica(make_node: Make) -> None:
+    primary = redis_primary.start_primary(make_node, "redis-7.0", appendfsync="always", **AOF)
+    replica = replica_of(make_node, primary)
+    sizes = {file: file.stat().st_size for file in primary.folder.glob("appendonlydir/*.aof")}
+    write(primary, KEYS // 2, "later")
+    await_following(replica, primary, KEYS + KEYS // 2)
+    primary.kill()
+    for file, size in sizes.items():
+        os.truncate(file, size)
+    primary.start()
+    await_refusal(replica, KEYS + KEYS // 2)
+
+
+def test_a_redis_whose_keys_have_expired_while_it_was_down_is_followed(make_node: Make) -> None:
+    primary = redis_primary.start_primary(make_node, "redis-7.0", **AOF)
+    replica = replica_of(make_node, primary)
+    primary.call("EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'brief' .. i, 1, 'PX', 1500) end", 0, 3 * KEYS)
+    await_that(lambda: replica.call("DBSIZE") == 4 * KEYS)
+    assert primary.terminate() == 0
+    await_that(lambda: replica.call("GET", "brief%d" % (3 * KEYS)) is None)
+    await_following(replica, primary.start(), KEYS)
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("directives", [SNAPSHOTS, AOF], ids=["snapshots", "aof"])
+def test_a_promoted_node_that_restarts_with_its_old_replicaof_keeps_its_writes(make_node: Make,
+                                                                               directives: dict[str, Any]) -> None:
+    primary = make_node(**directives).start()
+    promoted = replica_of(make_node, primary, directives)
+    promoted.call("REPLICAOF", "NO", "ONE")
+    write(promoted, 5, "later")
+    assert promoted.terminate() == 0
+    await_refusal(promoted.start(), KEYS + 5)
+
+
+@pytest.mark.core
+def test_promoting_an_outdated_node_again_does_not_erase_its_replica(make_node: Make) -> None:
+    first = make_node(**SNAPSHOTS).start()
+    promoted = replica_of(make_node, first)
+    first.kill()
+    promoted.call("REPLICAOF", "NO", "ONE")
+    replica = make_node(replicaof=("127.0.0.1", promoted.port), **SNAPSHOTS).start()
+    await_following(replica, promoted, KEYS)
+    promoted.call("SAVE")
+    write(promoted, 5, "later")
+    await_following(replica, promoted, KEYS + 5)
+    promoted.kill()
+    promoted.start().call("REPLICAOF", "NO", "ONE")
+    await_refusal(replica, KEYS + 5)
+
+
+def test_a_replica_that_refuses_its_primary_disconnects_subscribers(make_node: Make) -> None:
+    primary = make_node(**SNAPSHOTS).start()
+    replica = replica_of(make_node, primary)
+    wipe(primary)
+    primary.start()
+    await_refusal(replica)
+    with replica.client() as subscriber, pytest.raises(ConnectionError):
+        subscriber.call("SUBSCRIBE", "news")
+        subscriber.reply()
+
+
 @pytest.mark.core
 def test_a_redis_that_refuses_info_is_judged_by_its_replication_id(make_node: Make) -> None:
     primary = redis_primary.start_primary(make_node, "redis-7.0", rename_command=("INFO", "FACTS"), **SNAPSHOTS)

@@ -117,18 +117,22 @@ def test_skein_chaos_verifies_the_name(make: Make, site: Site, tmp_path: pathlib
     assert got_a_password(node)
 
 
-@pytest.mark.parametrize("certificate, accepted", [("other", False), ("named", True), ("second", True)],
-                         ids=["another name", "the given name", "the node's own names"])
-def test_replicaof_and_migrate_verify_a_host_name(make: Make, certificate: str, accepted: bool) -> None:
+@pytest.mark.parametrize("host, certificate, accepted", [
+    ("localhost", "other", False), ("localhost", "named", True), ("localhost", "second", True),
+    ("127.0.0.1", "other", False), ("127.0.0.1", "numbered", True), ("127.0.0.1", "second", True)])
+def test_replicaof_and_migrate_verify_the_host(make: Make, host: str, certificate: str, accepted: bool) -> None:
     server, node = clusters.start([make(certificate, cluster_enabled="no"), make(
         "second", cluster_enabled="no", tls_replication="yes", tls_cluster="yes", masteruser="link", masterauth="pw")])
     server.call("ACL", "SETUSER", "link", "on", ">pw", "+@all", "~*")
-    address = "localhost", server.directives["tls_port"]
+    address = host, server.directives["tls_port"]
     node.call("SET", "key", "value")
     with node.client() as client:
         (reply,) = client.pipeline([("MIGRATE", *address, "key", 0, 10_000, "AUTH2", "link", "pw")])
     assert isinstance(reply, resp.Error) != accepted, reply
     node.call("REPLICAOF", *address)
-    expected = "'master_link_status': 'up'" if accepted else "not for localhost"
+    expected = "'master_link_status': 'up'" if accepted else "not for " + host
     await_that(lambda: expected in str(node.info("replication")), node.log_text)
     assert got_a_password(server) == accepted
+    if not accepted and host == "127.0.0.1":
+        node.call("CONFIG", "SET", *node.info("replication")["flow0_error"].split("or set ")[1].split()[:2])
+        await_that(lambda: node.info("replication")["master_link_status"] == "up")

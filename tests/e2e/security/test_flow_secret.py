@@ -7,7 +7,7 @@ from conftest import skein_only
 from support import clusters
 from support.cluster_replicas import same
 from support.clusters import replicate
-from support.replicas import caught_up, linked, replication
+from support.replicas import caught_up, held_keys, linked, replication
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -24,7 +24,7 @@ def node(make_node, secret, **directives):
 
 def told(replica, words):
     await_that(lambda: words in replication(replica).get("flow0_error", ""), lambda: replication(replica))
-    assert not linked(replica) and replica.call("DBSIZE") == 0
+    assert not linked(replica) and held_keys(replica) == 0
 
 
 def test_with_the_same_secret_a_replica_follows_and_goes_on(make_node):

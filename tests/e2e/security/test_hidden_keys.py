@@ -184,7 +184,8 @@ def test_the_acl_log_hides_the_keys_and_clients_of_other_users(node: harness.Nod
         error_of(app, "GET", "guess")
         own, foreign = map(resp.as_map, app.call("ACL", "LOG"))
         assert own["object"] == b"guess" and address(app) in own["client-info"]
-        assert (foreign["object"], foreign["client-info"], foreign["username"]) == (REDACTED, b"", b"other")
+        assert (foreign["object"], foreign["username"]) == (REDACTED, b"other")
+        assert b" addr=?:0 " in foreign["client-info"] and address(other) not in foreign["client-info"]
     assert resp.as_map(node.call("ACL", "LOG")[1])["object"] == b"secret"
 
 
