@@ -1,6 +1,5 @@
 """What git knows about the files of a checkout."""
 
-import hashlib
 import pathlib
 import shutil
 import subprocess
@@ -34,12 +33,3 @@ def copy(root: pathlib.Path, target: pathlib.Path) -> None:
             (target / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(root / name, target / name, follow_symlinks=False)
     git(target, "add", "--all")
-
-
-def fingerprint(root: pathlib.Path) -> str:
-    """A digest of all files that git does not ignore. Committing does not change it."""
-    digest = hashlib.sha256()
-    for name in sorted(set(git(root, "ls-files", "--cached", "--others", "--exclude-standard", "-z").split("\0"))):
-        if (root / name).is_file():
-            digest.update(ascii(name).encode() + hashlib.sha256((root / name).read_bytes()).digest())
-    return digest.hexdigest()

@@ -10,11 +10,14 @@ import shutil
 import subprocess
 
 import terminal
-from test_runner import bus_cycles, checkout, clang_tidy, links, releases
+from test_runner import bus_cycles, checkout, clang_tidy, links, releases, remembered
 from toolchain import bazel
 
 # The version of Debian 12 and CI. Others format the same code differently.
 FORMATTER = "clang-format-14"
+# The files that can change the findings of clang-tidy.
+ANALYSIS_INPUTS = ("*.cc", "*.h", "*.proto", "*.bazel", ".bazelrc", ".clang-tidy", "ops/bazel/*",
+                   "ops/toolchain/*", "ops/test_runner/clang_tidy.py", "ops/test_runner/lint.py")
 TEST_SUPPORT = re.compile(r"/tests/|[/_](bench|fuzz|testing)\.(cc|h)$")
 # These abort or throw if the system refuses a thread. That includes the calls that use libuv's pool.
 THREAD_START = re.compile(r"\b(std::j?thread\b(?!::)|std::async\b|(pthread|thrd)_create\b|getaddrinfo_a\b"
@@ -80,8 +83,11 @@ def analysis(sources: list[str], full: bool) -> bazel.Counts:
     """Unless `full`, clang-tidy reads only the files that have changed since its baseline."""
     if not shutil.which(clang_tidy.PROGRAM):
         return bazel.Counts(skips=["lint clang-tidy: %s is not installed" % clang_tidy.PROGRAM])
+    if full:
+        used = [("pattern", pattern) for pattern in ANALYSIS_INPUTS]
+        return remembered.Results("lint", sources).find_or_run("clang-tidy", used, lambda: clang_tidy.run(sources))[0]
     changed = sorted(checkout.changed_files(bazel.ROOT, clang_tidy.BASELINE).intersection(sources))
-    return clang_tidy.run(sources) if full else clang_tidy.run_incrementally(changed)
+    return clang_tidy.run_incrementally(changed)
 
 
 def prefetches() -> bazel.Counts:
@@ -147,6 +153,27 @@ def test_imports() -> bazel.Counts:
     return counts
 
 
+def discarded_waits() -> bazel.Counts:
+    """These functions return False after their timeout, so a test must use their result."""
+    counts = bazel.Counts()
+    for name in bazel.tracked_files():
+        if name.startswith("tests/") and name.endswith(".py"):
+            for number, line in enumerate((bazel.ROOT / name).read_text("utf-8").splitlines(), 1):
+                if found := re.match(r" +process\.(wait_until|holds_for)\(", line):
+                    counts.fail("lint %s:%d: the result of %s is discarded" % (name, number, found[1]))
+    counts.passed = int(not counts.failed)
+    return counts
+
+
+def changelog() -> bazel.Counts:
+    """The first section of the changelog is that of the version in the source."""
+    source = re.search(r'kSkeinVersion\W+"([^"]+)"', (bazel.ROOT / "node/util/version.h").read_text("utf-8"))
+    section = re.search(r"(?m)^## (\S+)", (bazel.ROOT / "CHANGELOG.md").read_text("utf-8"))
+    if source and section and source[1] == section[1]:
+        return bazel.Counts(passed=1)
+    return bazel.Counts(failures=["lint CHANGELOG.md: the first section must name the version of node/util/version.h"])
+
+
 def engine_cycles() -> bazel.Counts:
     counts = bazel.Counts()
     for violation in bus_cycles.violations(bus_cycles.headers(bazel.ROOT)):
@@ -170,6 +197,8 @@ def run(full: bool) -> bazel.Counts:
     counts.add(threads())
     counts.add(shrinking())
     counts.add(test_imports())
+    counts.add(discarded_waits())
+    counts.add(changelog())
     for page in links.pages():
         broken = links.broken(page)
         for line in broken:

@@ -29,9 +29,10 @@ def build(commit: str, target: str = "//node:skein-node") -> pathlib.Path:
     with tempfile.TemporaryDirectory(prefix="skein-release-") as work:
         source = pathlib.Path(work, "source")
         clone(commit, source)
+        environment = bazel.environment() | {"SKEIN_COMMIT": commit}  # instead of the one that ops/test sets
         subprocess.run(["bazel", "--batch", "--output_base=%s/output" % work, "build", *bazel.progress_options(),
                         "-c", "opt", target],
-                       cwd=source, env=bazel.environment(), stdin=subprocess.DEVNULL, check=True)
+                       cwd=source, env=environment, stdin=subprocess.DEVNULL, check=True)
         program.parent.mkdir(parents=True, exist_ok=True)
         partial = program.with_suffix(".partial")
         partial.unlink(missing_ok=True)

@@ -11,13 +11,26 @@ import time
 from collections.abc import Callable
 
 import terminal
-from test_runner import (affected_stages, checkout, fuzzers, lint, mutations, passed_stages, platform_tests, releases,
-                         spin_model, system_tests, unit_tests)
+from test_runner import (affected_stages, checkout, fuzzers, inputs, lint, mutations, platform_tests, releases,
+                         remembered, spin_model, system_tests, unit_tests)
 from toolchain import bazel
 
 DISK_CACHE = pathlib.Path.home() / ".cache" / "skein-bazel"
 DISK_CACHE_LIMIT = 8 << 30
 LINKED_PROGRAM_BYTES = 50 << 20  # larger files in the cache are programs with a sanitizer
+# The programs show this instead of the commit, so that a commit changes them only if it changes their sources.
+COMMIT_STAMP = "7e577e57"
+
+_BUILD = [("group", "build")]
+_UNIT_TESTS = [*_BUILD, ("pattern", "*_test.cc")]
+_EVERYTHING = [("pattern", "*"), ("names", "")]
+# What the stages use that have one result. The others run pytest, and have a result for each test file.
+INPUTS: dict[str, list[inputs.Input]] = {
+    **dict.fromkeys(["lint", "scripts", "debian13"], _EVERYTHING),
+    **dict.fromkeys(["unit", "sim", "asan", "tsan", "arm64-unit"], _UNIT_TESTS),
+    **dict.fromkeys(["corpus", "fuzz", "mutations"], _BUILD),
+    "model": [("pattern", "tests/model/*.pml"), ("file", "ops/test_runner/spin_model.py")],
+}
 
 
 @dataclasses.dataclass
@@ -112,7 +125,9 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
                         help="run only this stage (may be repeated)")
     parser.add_argument("--changed", nargs="?", const="HEAD", metavar="COMMIT",
                         help="the stages of --full that the changes since COMMIT need (default: uncommitted changes)")
-    parser.add_argument("--resume", action="store_true", help="skip the stages that have passed on the same files")
+    earlier = parser.add_mutually_exclusive_group()
+    earlier.add_argument("--again", action="store_true", help="discard the remembered results of the chosen stages")
+    earlier.add_argument("--resume", action="store_true", help="also use the remembered results of other platforms")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
     parser.add_argument("--optimised", action="store_true", help="add the slow tests of the stages `unit` and `sim`")
     parser.add_argument("--fuzz-seconds", type=int, metavar="N",
@@ -135,33 +150,49 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     return options
 
 
+def install(names: list[str]) -> dict[str, str]:
+    """Installs the packages of the stages, and returns the error for each set of packages that is still missing.
+
+    This precedes the first stage, because a new package invalidates all results."""
+    errors = {}
+    # ops/test has installed the packages of the default stages.
+    for packages in dict.fromkeys(ALL_STAGES[name].packages for name in names):
+        if packages != "default" and (code := subprocess.call([bazel.ROOT / "ops" / "install", packages])):
+            errors[packages] = "`ops/install %s` ended with exit code %d" % (packages, code)
+    return errors
+
+
 def run_stage(name: str, options: argparse.Namespace) -> bazel.Counts:
-    stage = ALL_STAGES[name]
     try:
-        # ops/test has installed the packages of the default stages.
-        if stage.packages != "default" and not options.no_install:
-            subprocess.run([bazel.ROOT / "ops" / "install", stage.packages], check=True)
-        return stage.run(options)
+        counts = ALL_STAGES[name].run(options)
     except (OSError, RuntimeError, subprocess.SubprocessError) as error:
         return bazel.Counts(failures=["%s: %s" % (name, error)])
+    if not counts.passed and not counts.failed and name != "build":
+        counts.fail("%s: nothing ran" % name)
+    return counts
 
 
 def run(options: argparse.Namespace) -> int:
     """Runs the chosen stages, prints the summary, and returns the exit code."""
     tests, checks = bazel.Counts(), bazel.Counts()
-    tier = (options.full, options.slow, options.fuzz_seconds, "core" in options.only, "quick" in options.only)
-    results = passed_stages.PassedStages(bazel.ROOT, repr(tier))
+    names = [name for name in ALL_STAGES if name in options.only]
+    missing = {} if options.no_install else install(names)
+    for name in names:
+        # The compilers and libraries of other platforms are not among the inputs of a result.
+        if options.again or name not in STAGES and not options.resume:
+            remembered.forget(name)
     summary = []
-    for name in [name for name in ALL_STAGES if name in options.only]:
+    for name in names:
         start = time.monotonic()
         terminal.title(ALL_STAGES[name].title)
-        counts, took = results.find(name) if options.resume else None, "in an earlier run"
-        if counts is None:
-            counts = run_stage(name, options)
-            took = terminal.seconds(time.monotonic() - start)
-            if not counts.passed and not counts.failed and name != "build":
-                counts.fail("%s: nothing ran" % name)
-            results.record(name, counts)
+        if error := missing.get(ALL_STAGES[name].packages):
+            counts, earlier = bazel.Counts(failures=["%s: %s" % (name, error)]), False
+        elif name in INPUTS:
+            results = remembered.Results(name, (options.full, options.slow, name == "fuzz" and options.fuzz_seconds))
+            counts, earlier = results.find_or_run(name, INPUTS[name], lambda: run_stage(name, options))
+        else:
+            counts, earlier = run_stage(name, options), False
+        took = "in an earlier run" if earlier else terminal.seconds(time.monotonic() - start)
         (checks if ALL_STAGES[name].static else tests).add(counts)
         summary.append("%-10s %6d passed %4d failed %4d skipped  %s" % (
             name, counts.passed, counts.failed, len(counts.skips), took))
@@ -181,12 +212,13 @@ def run(options: argparse.Namespace) -> int:
 
 def main() -> int:
     options = parse_options(sys.argv[1:])
+    os.environ.setdefault("SKEIN_COMMIT", COMMIT_STAMP)
     # Ended from outside, Bazel's server is shut down all the same.
     signal.signal(signal.SIGTERM, lambda *unused: sys.exit(143))
     try:
         return run(options)
     except KeyboardInterrupt:
-        terminal.say("Interrupted. To continue, repeat the command with --resume.")
+        terminal.say("Interrupted. To continue, repeat the command.")
         return 130
     except RuntimeError as error:
         terminal.say("ops/test needs a git checkout: %s" % error)
@@ -194,6 +226,7 @@ def main() -> int:
     finally:
         bazel.shut_down()
         trim_disk_cache()
+        remembered.trim()
 
 
 if __name__ == "__main__":

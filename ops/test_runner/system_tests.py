@@ -1,11 +1,9 @@
 """Builds the programs that the system tests start, and runs those tests with pytest."""
 
 import os
-import subprocess
-import tempfile
 from collections.abc import Sequence
 
-from test_runner import releases
+from test_runner import pytest_files, releases
 from toolchain import bazel
 
 FOLDERS = ["tests/e2e", "tests/apps", "tests/crash", "tests/chaos/selftest"]
@@ -25,29 +23,23 @@ def build() -> dict[str, str]:
     return dict(zip(PROGRAMS, map(str, bazel.programs(["-c", "opt"], *PROGRAMS.values()))))
 
 
-def run(stage: str, folders: list[str], markers: str, variables: dict[str, str] | None = None,
+def _files(paths: list[str]) -> list[str]:
+    """The test files in the folders, or the files themselves. The many short ones of tests/e2e come last, so that the
+    workers finish together."""
+    files = [path for path in paths if path.endswith(".py")]
+    files += [str(file.relative_to(bazel.ROOT)) for path in paths
+              for file in sorted((bazel.ROOT / path).rglob("test_*.py")) if "node_modules" not in file.parts]
+    return sorted(files, key=lambda file: file.startswith("tests/e2e/"))
+
+
+def run(stage: str, paths: list[str], markers: str, variables: dict[str, str] | None = None,
         workers: int = WORKERS, wrapper: Sequence[str] = ()) -> bazel.Counts:
-    environment = bazel.environment() | build() | (variables or {})
-    with tempfile.TemporaryDirectory(prefix="skein-%s-" % stage) as work:
-        report = os.path.join(work, "report.xml")
-        code = subprocess.run([*wrapper, "/usr/bin/python3", "-m", "pytest", "-p", "no:cacheprovider", "-q",
-                               "--tb=short", "--durations=10", "--junitxml=" + report, "-n", str(workers),
-                               "-m", markers, *folders],
-                              cwd=bazel.ROOT, env=environment | {"PYTHONDONTWRITEBYTECODE": "1"},
-                              stdin=subprocess.DEVNULL, check=False).returncode
-        passed, failed, skipped = bazel.count_cases(report) or (0, [], [])
-    counts = bazel.Counts(passed, ["%s %s" % (stage, name) for name in failed],
-                          ["%s %s" % (stage, name) for name in skipped])
-    if code != 0 and not failed:
-        counts.fail("%s: pytest ended with exit code %d" % (stage, code))
-    return counts
+    return pytest_files.run(stage, _files(paths), markers, build() | (variables or {}), workers, wrapper)
 
 
 def marked_files(marker: str) -> list[str]:
-    """The files that have tests with the marker. Every worker would need seconds to import the others."""
-    return [str(path.relative_to(bazel.ROOT)) for folder in FOLDERS
-            for path in sorted((bazel.ROOT / folder).rglob("test_*.py"))
-            if "mark." + marker in path.read_text("utf-8")]
+    """The files that have tests with the marker. Starting pytest for each of the others would take minutes."""
+    return [file for file in _files(FOLDERS) if "mark." + marker in (bazel.ROOT / file).read_text("utf-8")]
 
 
 def core() -> bazel.Counts:
@@ -81,6 +73,6 @@ def upgrade() -> bazel.Counts:
 
 
 def deploy() -> bazel.Counts:
-    counts = run("deploy", ["tests/deploy"], "", workers=0)
-    counts.add(run("deploy", FOLDERS, "deploy", workers=0))
+    counts = run("deploy", ["tests/deploy"], "", workers=0)  # These files share one Kubernetes cluster.
+    counts.add(run("deploy", marked_files("deploy"), "deploy", workers=1))
     return counts

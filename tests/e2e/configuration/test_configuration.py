@@ -96,8 +96,7 @@ def test_one_version_is_shown_everywhere(single: harness.Node) -> None:
     version, info = shown[1], single.info("server")
     assert (info["skein_version"], info["redis_git_sha1"]) == (version, shown[2])
     for page, pattern in (("deploy/helm/skein/Chart.yaml", r'^(?:version|appVersion): "?([^"\n]+)'),
-                          ("deploy/kubernetes/skein.yaml", r'(?:kubernetes.io/version: |image: skein:)(\S+)'),
-                          ("CHANGELOG.md", r"\A[^#]*#[^#]*## (\S+)")):
+                          ("deploy/kubernetes/skein.yaml", r'(?:kubernetes.io/version: |image: skein:)(\S+)')):
         assert set(re.findall(pattern, (harness.ROOT / page).read_text(encoding="utf-8"), re.M)) == {version}, page
 
 

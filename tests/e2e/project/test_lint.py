@@ -63,3 +63,20 @@ def test_product_code_does_not_call_shrink_to_fit(tmp_path: pathlib.Path, monkey
     monkeypatch.setattr(bazel, "ROOT", tmp_path)
     monkeypatch.setattr(bazel, "tracked_files", lambda: ["a.cc"])
     assert [failure.partition(": use")[0] for failure in lint.shrinking().failures] == ["lint a.cc:2"]
+
+
+def test_no_test_discards_the_result_of_a_wait(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests" / "a.py").write_text("    assert process.wait_until(ready)\n    process.holds_for(ready)\n")
+    monkeypatch.setattr(bazel, "ROOT", tmp_path)
+    monkeypatch.setattr(bazel, "tracked_files", lambda: ["tests/a.py"])
+    assert lint.discarded_waits().failures == ["lint tests/a.py:2: the result of holds_for is discarded"]
+
+
+def test_the_changelog_starts_with_the_current_version(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "node" / "util").mkdir(parents=True)
+    (tmp_path / "node" / "util" / "version.h").write_text('inline constexpr char kSkeinVersion[] = "1.2.0";\n')
+    monkeypatch.setattr(bazel, "ROOT", tmp_path)
+    for sections, failed in (("## 1.2.0 (unreleased)\n## 1.1.0\n", 0), ("## 1.1.0\n## 1.2.0\n", 1), ("", 1)):
+        (tmp_path / "CHANGELOG.md").write_text("# Changelog\n" + sections)
+        assert lint.changelog().failed == failed

@@ -5,15 +5,18 @@ import fnmatch
 import functools
 import os
 import pathlib
+import re
 import subprocess
 import sys
 
 import pytest
 
-from test_runner import affected_stages, checkout, platform_tests, run_tests
+from test_runner import affected_stages, checkout, inputs, platform_tests, run_tests
 from toolchain import bazel
 
 pytestmark = [pytest.mark.core, pytest.mark.unsanitized]
+
+WORKSPACE_STATUS = bazel.ROOT / "ops" / "bazel" / "workspace_status"
 
 
 @dataclasses.dataclass
@@ -74,28 +77,79 @@ def test_static_checks_are_counted_apart_and_fail_the_run(runner: Runner, capfd:
                                                         "10 passed, 0 failed"]
 
 
-def test_resuming_repeats_only_what_has_not_passed(runner: Runner, capfd: pytest.CaptureFixture[str]) -> None:
-    stages = list(run_tests.STAGES)
-    runner.failing, runner.interrupted = "sim", "e2e"
+def repeated(runner: Runner, *arguments: str) -> list[str]:
+    """The stages with one result that run. The others look up each of their test files (test_remembered_files.py)."""
+    assert runner.run(*arguments) == 0
+    return [name for name in runner.ran if name in run_tests.INPUTS]
+
+
+def test_a_second_run_repeats_only_what_has_not_passed(runner: Runner, capfd: pytest.CaptureFixture[str]) -> None:
+    runner.failing, runner.interrupted = "sim", "model"
     with pytest.raises(KeyboardInterrupt):
         runner.run("--full")
     runner.failing = runner.interrupted = ""
-    assert runner.run("--full", "--resume") == 0
-    assert runner.ran == ["sim"] + stages[stages.index("e2e"):]
-    assert capfd.readouterr().out.endswith("\n%d passed, 0 failed\n" % (10 * (len(stages) - 2)))
+    assert repeated(runner, "--full", "--resume") == ["sim", "model", "mutations"]
+    assert capfd.readouterr().out.endswith("\n%d passed, 0 failed\n" % (10 * (len(run_tests.STAGES) - 2)))
 
 
-def test_a_result_holds_only_for_the_same_files_and_tier(runner: Runner) -> None:
-    def repeats(*arguments: str) -> bool:
-        assert runner.run("--only=asan", *arguments) == 0
-        return runner.ran == ["asan"]
-
-    assert repeats() and repeats() and not repeats("--resume")
-    runner.write("node/new.cc")
-    assert repeats("--resume")
+def test_a_stage_runs_again_only_for_its_own_inputs(runner: Runner) -> None:
+    repeated(runner, "--full")
+    for name, stages in (("CHANGELOG.md", ""), ("node/README.md", ""), ("tests/e2e/data/test_new.py", ""),
+                         ("tests/model/model.pml", "model"), ("node/new_test.cc", "unit sim asan tsan"),
+                         ("node/new.cc", "unit sim asan corpus tsan fuzz mutations")):
+        runner.write(name)
+        assert repeated(runner, "--full") == ["lint", "scripts", *stages.split()], name
     runner.commit()
-    assert not repeats("--resume")
-    assert repeats("--resume", "--full")
+    assert repeated(runner, "--full") == ["lint", "scripts"]  # They check only the files that git tracks.
+    assert repeated(runner, "--full") == []
+
+
+def test_a_result_holds_only_for_the_same_tier(runner: Runner) -> None:
+    assert repeated(runner, "--only=asan") and not repeated(runner, "--only=asan")
+    assert repeated(runner, "--only=asan", "--full") and not repeated(runner, "--only=asan")
+    assert repeated(runner, "--only=fuzz") and repeated(runner, "--only=fuzz", "--fuzz-seconds=60")
+    assert repeated(runner, "--only=debian13") and repeated(runner, "--only=debian13")
+    assert not repeated(runner, "--only=debian13", "--resume")
+
+
+def test_a_failure_replaces_an_earlier_pass(runner: Runner) -> None:
+    assert repeated(runner, "--only=asan")
+    runner.failing = "asan"
+    assert runner.run("--only=asan", "--again") == 1 and runner.run("--only=asan") == 1
+
+
+def test_bazel_uses_no_file_that_its_stages_ignore() -> None:
+    files = bazel.tracked_files()
+    ignored = set(filter(inputs.OUTSIDE_BUILD.fullmatch, files))
+    for name in files:
+        if name.endswith(("BUILD.bazel", ".bzl")):
+            assert name not in ignored
+            for word in re.findall(r'"([\w*/:.-]+)"', (bazel.ROOT / name).read_text("utf-8")):
+                path = word[2:] if word.startswith("//") else os.path.join(os.path.dirname(name), word)
+                pattern = path.replace(":", "/").replace("**/", "").lstrip("/")
+                if name.endswith(".bazel") or "." in word:
+                    assert not fnmatch.filter(ignored, pattern), (name, word)
+
+
+def test_the_programs_under_test_do_not_name_the_commit(runner: Runner, monkeypatch: pytest.MonkeyPatch) -> None:
+    def stamp(_: object) -> bazel.Counts:
+        stamps.append(subprocess.check_output([WORKSPACE_STATUS], cwd=runner.root, env=bazel.environment()))
+        return bazel.Counts()
+
+    stamps: list[bytes] = []
+    monkeypatch.setattr(os, "environ", {name: value for name, value in os.environ.items() if name != "SKEIN_COMMIT"})
+    monkeypatch.setattr(run_tests.STAGES["build"], "run", stamp)
+    monkeypatch.setattr(sys, "argv", ["ops/test", "--only=build"])
+    monkeypatch.setattr(run_tests.signal, "signal", lambda *unused: None)
+    monkeypatch.setattr(run_tests, "trim_disk_cache", lambda: None)
+    monkeypatch.setattr(bazel, "shut_down", lambda: None)
+    stamp(None)
+    assert run_tests.main() == 0
+    runner.write("README.md")
+    runner.commit()
+    runner.write("README.md", "changed")
+    assert run_tests.main() == 0
+    assert stamps[0] != stamps[1] == stamps[2]
 
 
 def test_changed_files_select_the_stages(runner: Runner) -> None:
@@ -104,9 +158,9 @@ def test_changed_files_select_the_stages(runner: Runner) -> None:
     assert runner.run("--changed") == 0 and runner.ran == ["lint", "scripts", "model"]
     runner.commit()
     runner.write("deploy/Containerfile")
-    assert runner.run("--changed", "HEAD~") == 0 and runner.ran == ["lint", "scripts", "model", "deploy"]
+    assert runner.run("--changed", "HEAD~", "--again") == 0 and runner.ran == ["lint", "scripts", "model", "deploy"]
     runner.write("unknown/file")
-    assert runner.run("--changed") == 0 and runner.ran == list(run_tests.STAGES)
+    assert runner.run("--changed", "--again") == 0 and runner.ran == list(run_tests.STAGES)
     with pytest.raises(SystemExit, match="2"):
         runner.run("--changed", "no-such-branch")
 
@@ -125,7 +179,7 @@ def test_a_copy_has_the_uncommitted_changes(runner: Runner, tmp_path_factory: py
     (runner.root / "deleted").unlink()
     copy = tmp_path_factory.mktemp("copy")
     checkout.copy(runner.root, copy)
-    assert checkout.fingerprint(copy) == checkout.fingerprint(runner.root)
+    assert inputs.Snapshot(copy).digest(("pattern", "*")) == inputs.Snapshot(runner.root).digest(("pattern", "*"))
 
 
 def test_a_copy_has_its_own_history(runner: Runner, tmp_path_factory: pytest.TempPathFactory) -> None:

@@ -1,12 +1,11 @@
 """No wait of the system tests ignores its timeout."""
 
-import re
 import threading
 from collections.abc import Callable
 
 import pytest
 
-from support import harness, waits
+from support import waits
 
 pytestmark = [pytest.mark.core, pytest.mark.unsanitized]
 
@@ -37,8 +36,3 @@ def test_a_thread_that_does_not_end_is_reported() -> None:
         waits.await_thread(thread, 0)
     thread.cancel()
     waits.await_thread(thread)
-
-
-def test_no_test_discards_the_result_of_a_wait() -> None:
-    discarded = re.compile(r"^ +process\.(wait_until|holds_for)\(", re.M)
-    assert not [path for path in (harness.ROOT / "tests").rglob("*.py") if discarded.search(path.read_text("utf-8"))]
