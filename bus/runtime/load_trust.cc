@@ -1,15 +1,11 @@
-#include <cerrno>
-#include <cstring>
-#include <fstream>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "bus/runtime/bus.h"
-#include "bus/util/text_file.h"
+#include "storage/base/text_file.h"
 
 namespace skein::bus {
 namespace {
@@ -19,21 +15,11 @@ constexpr size_t kMaxFileBytes = kMaxSecrets * (kMaxSecretBytes + 2);
 }  // namespace
 
 absl::StatusOr<std::vector<std::string>> ReadSecretFile(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': ", strerror(errno)));
-  std::string text(kMaxFileBytes + 1, '\0');
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  if (file.bad()) return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': cannot be read"));
-  text.resize(static_cast<size_t>(file.gcount()));
-  if (text.size() > kMaxFileBytes) {
-    return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': the file is too large"));
-  }
-  if (absl::Status status = CleanText(&text); !status.ok()) {
-    return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': ", status.message()));
-  }
+  const absl::StatusOr<std::string> text = storage::ReadTextFile(path, "cluster-secret-file", kMaxFileBytes);
+  if (!text.ok()) return absl::InvalidArgumentError(text.status().message());
   std::vector<std::string> secrets;
-  const std::vector<std::string> lines = absl::StrSplit(text, '\n');
-  for (std::string line : lines) {
+  for (const std::string_view view : storage::SplitLines(*text)) {
+    std::string line(view);
     absl::StripAsciiWhitespace(&line);
     if (!line.empty()) secrets.push_back(std::move(line));
   }

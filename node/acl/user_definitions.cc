@@ -1,9 +1,10 @@
 #include "node/acl/user_definitions.h"
 
-#include "bus/util/secret_text.h"
 #include "glog/logging.h"
 #include "node/config/text.h"
 #include "node/config/text_files.h"
+#include "storage/base/text_file.h"
+#include "storage/base/utf8.h"
 
 namespace skein::node {
 namespace {
@@ -11,7 +12,7 @@ namespace {
 // `words`: the name, then the rules.
 absl::Status Define(const std::vector<std::string>& words, const AclEnvironment& env, UserDefinitions* users) {
   const std::string& name = words.front();
-  const std::string shown_name = bus::UpToInvisibleCharacter(name);
+  const std::string shown_name = storage::VisibleExcerpt(name);
   if (absl::Status status = CheckUserName(name); !status.ok()) return status;
   if (users->size() == kMaxUsers) return absl::InvalidArgumentError(Cat("more than ", kMaxUsers, " users"));
   const auto [user, added] = users->try_emplace(name, env);
@@ -21,7 +22,7 @@ absl::Status Define(const std::vector<std::string>& words, const AclEnvironment&
   if (!error.has_value()) return absl::OkStatus();
   // Any other word may be a password that lacks its '>'.
   const bool shown = error->rule.find_first_of("+-~%&") == 0;
-  const std::string rule = shown ? Cat("rule '", bus::UpToInvisibleCharacter(error->rule), "'") : "a rule";
+  const std::string rule = shown ? Cat("rule '", storage::VisibleExcerpt(error->rule), "'") : "a rule";
   return absl::InvalidArgumentError(Cat("Error in ", rule, " of user '", shown_name, "': ", error->reason));
 }
 
@@ -30,7 +31,7 @@ void WarnOfStrayCharacters(std::string_view where, const std::vector<std::string
   for (const std::string& word : words) {
     const bool password = word.starts_with('>');
     const std::string warning =
-        password ? bus::StrayCharacterWarning("a password", word.substr(1)) : bus::InvisibleCharacterAdvice(word);
+        storage::StrayCharacterWarning(password ? "a password" : "a name or rule", word.substr(password ? 1 : 0));
     if (warning.empty()) continue;
     LOG(WARNING) << where << ": " << warning;
     return;
@@ -38,10 +39,10 @@ void WarnOfStrayCharacters(std::string_view where, const std::vector<std::string
 }
 
 absl::Status ReadAclFile(const std::string& path, const AclEnvironment& env, UserDefinitions* users) {
-  const absl::StatusOr<std::string> text = ReadTextFile(path, "ACL file");
+  const absl::StatusOr<std::string> text = storage::ReadTextFile(path, "ACL file", kMaxTextFileBytes);
   if (!text.ok()) return text.status();
   size_t number = 0;
-  for (const std::string_view line : SplitLines(*text)) {
+  for (const std::string_view line : storage::SplitLines(*text)) {
     ++number;
     const std::vector<std::string> words = SplitBlanks(line);
     if (words.empty() || words[0].starts_with('#')) continue;
@@ -100,7 +101,7 @@ absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const 
       return WithInvisibleCause(absl::InvalidArgumentError(Cat("'user': ", std::string(status.message()))),
                                 Join(words, " "));
     }
-    WarnOfStrayCharacters(Cat("'user ", bus::UpToInvisibleCharacter(name), "'"), words);
+    WarnOfStrayCharacters(Cat("'user ", storage::VisibleExcerpt(name), "'"), words);
   }
   const auto [user, added] = users.try_emplace(std::string(kDefaultUser), ImplicitDefaultUser(config.requirepass, env));
   LOG_IF(WARNING, !added && !config.requirepass.empty() && user->second.enabled && user->second.nopass)
@@ -109,12 +110,12 @@ absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const 
 }
 
 absl::Status SaveDefaultPasswords(const std::string& path, const UserRules& current, const AclEnvironment& env) {
-  const absl::StatusOr<std::string> before = ReadTextFile(path, "ACL file");
+  const absl::StatusOr<std::string> before = storage::ReadTextFile(path, "ACL file", kMaxTextFileBytes);
   if (!before.ok()) return before.status();
   UserDefinitions users;
   std::string text;
   bool changed = false;
-  for (const std::string_view line : SplitLines(*before)) {
+  for (const std::string_view line : storage::SplitLines(*before)) {
     const std::vector<std::string> words = SplitBlanks(line);
     if (words.size() < 2 || words[0] != "user" || words[1] != kDefaultUser) {
       Append(&text, line, "\n");

@@ -6,10 +6,12 @@
 #include <deque>
 #include <map>
 
-#include "bus/util/secret_text.h"
 #include "node/config/directives.h"
 #include "node/config/text.h"
 #include "node/util/version.h"
+#include "storage/base/quoted_words.h"
+#include "storage/base/text_file.h"
+#include "storage/base/utf8.h"
 
 namespace skein::node {
 namespace {
@@ -133,7 +135,7 @@ std::string UnknownDirective(std::string_view name) {
   }
   const std::string_view near = NearestDirective(name);
   const std::string hint = near.empty() ? "; --help lists all" : Cat("; did you mean '", near, "'?");
-  return Cat("unknown directive '", bus::UpToInvisibleCharacter(name), "'", hint);
+  return Cat("unknown directive '", storage::VisibleExcerpt(name), "'", hint);
 }
 
 CommandLine ReadCommandLine(int argc, const char* const* argv) {
@@ -165,8 +167,8 @@ CommandLine ReadCommandLine(int argc, const char* const* argv) {
   PassThroughGflags(argc > 0 ? argv[0] : "skein-node", rewriter.lines);
   for (const Flag& flag : flags) {
     if (flag.value.empty()) continue;
-    for (const std::string_view line : SplitLines(flag.value)) {
-      Words words = *ReadWords(line);
+    for (const std::string_view line : storage::SplitLines(flag.value)) {
+      Words words = *storage::SplitQuotedWords(line);
       words.insert(words.begin(), flag.directive);
       out.directives.push_back(std::move(words));
     }

@@ -1,6 +1,7 @@
 // The directives of access control. The rules of `user` lines are interpreted by node/acl.
 #include "node/config/directives.h"
 #include "node/config/text.h"
+#include "storage/base/quoted_words.h"
 
 namespace skein::node {
 namespace {
@@ -23,7 +24,7 @@ Words FormatUsers(const Config& config) {
 }
 
 absl::Status ParseRename(const Words& words, Config* config) {
-  const Words line = words.size() == 1 ? ReadWords(words[0]).value_or(words) : words;
+  const Words line = words.size() == 1 ? storage::SplitQuotedWords(words[0]).value_or(words) : words;
   if (line.size() != 2) return absl::InvalidArgumentError("wrong number of arguments");
   config->renamed_commands.emplace_back(line[0], line[1]);
   return absl::OkStatus();

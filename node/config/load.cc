@@ -7,13 +7,11 @@
 #include <climits>
 #include <cstdlib>
 #include <cstring>
-#include <fstream>
 #include <iostream>
 #include <iterator>
 #include <utility>
 #include <vector>
 
-#include "bus/util/secret_text.h"
 #include "node/config/check.h"
 #include "node/config/command_line.h"
 #include "node/config/directives.h"
@@ -21,6 +19,8 @@
 #include "node/config/text.h"
 #include "node/config/text_files.h"
 #include "node/config/tls_only.h"
+#include "storage/base/quoted_words.h"
+#include "storage/base/text_file.h"
 
 namespace skein::node {
 namespace {
@@ -39,9 +39,8 @@ absl::Status RefusedAt(std::string_view where, std::string_view why) {
 absl::Status Load(std::string_view text, const std::string& name, int depth, Loading* loading);
 
 absl::Status LoadFile(const std::string& path, std::string_view where, int depth, Loading* loading) {
-  const absl::StatusOr<std::string> text = ReadTextFile(path, "configuration file");
-  if (absl::IsNotFound(text.status())) return RefusedAt(where, std::string(text.status().message()));
-  return text.ok() ? Load(*text, path, depth, loading) : text.status();
+  const absl::StatusOr<std::string> text = storage::ReadTextFile(path, "configuration file", kMaxTextFileBytes);
+  return text.ok() ? Load(*text, path, depth, loading) : RefusedAt(where, std::string(text.status().message()));
 }
 
 // `include pattern`: a pattern that matches nothing is nothing; a plain name must exist. Relative to the working
@@ -87,12 +86,12 @@ absl::Status Apply(const std::vector<std::string>& line, const std::string& wher
 
 absl::Status Load(std::string_view text, const std::string& name, int depth, Loading* loading) {
   size_t number = 0;
-  for (std::string_view line : SplitLines(text)) {
+  for (std::string_view line : storage::SplitLines(text)) {
     ++number;
     line.remove_prefix(std::min(line.find_first_not_of(" \t\r\v\f"), line.size()));
     if (line.empty() || line[0] == '#') continue;
     const std::string where = Cat(name, ":", number);
-    const auto words = ReadWords(line);
+    const auto words = storage::SplitQuotedWords(line);
     if (words && words->empty()) continue;
     const absl::Status status =
         words ? Apply(*words, where, depth, loading) : RefusedAt(where, "unbalanced quotes in configuration line");
@@ -137,7 +136,7 @@ absl::StatusOr<Config> LoadConfig(int argc, const char* const* argv, LoadMode* m
     if (realpath(line.file.c_str(), path) != nullptr) config.config_file = path;
   }
   if (line.standard_input) {
-    const absl::StatusOr<std::string> text = ReadText(std::cin, "standard input");
+    const absl::StatusOr<std::string> text = storage::ReadText(std::cin, "standard input", kMaxTextFileBytes);
     if (!text.ok()) return text.status();
     if (absl::Status status = Load(*text, "standard input", 0, &loading); !status.ok()) return status;
   }

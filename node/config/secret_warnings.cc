@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "bus/runtime/bus.h"
-#include "bus/util/secret_text.h"
 #include "node/config/start.h"
 #include "node/config/text.h"
+#include "storage/base/utf8.h"
 
 namespace skein::node {
 
@@ -15,13 +15,13 @@ std::string SecretWarning(const Config& config, const Directive& directive) {
     const auto secrets = bus::ReadSecretFile(PathOf(config, config.cluster_secret_file));
     if (!secrets.ok()) return "";
     for (const std::string& secret : *secrets) {
-      std::string warning = bus::StrayCharacterWarning("a secret in cluster-secret-file", secret);
+      std::string warning = storage::StrayCharacterWarning("a secret in cluster-secret-file", secret);
       if (!warning.empty()) return warning;
     }
   }
   // The passwords of `user` lines are checked with those of an ACL file.
   if (!directive.Is(Directive::kSensitive) || directive.type != Directive::Type::kString) return "";
-  return bus::StrayCharacterWarning(Cat("the value of ", directive.name), DirectiveValue(directive, config));
+  return storage::StrayCharacterWarning(Cat("the value of ", directive.name), DirectiveValue(directive, config));
 }
 
 std::vector<std::string> SecretWarnings(const Config& config) {

@@ -1,4 +1,4 @@
-// Warns about passwords and secrets in the configuration that contain stray characters (bus/util/secret_text.h).
+// Warns about passwords and secrets in the configuration that contain stray characters (storage/base/utf8.h).
 #ifndef SKEIN_NODE_CONFIG_SECRET_WARNINGS_H_
 #define SKEIN_NODE_CONFIG_SECRET_WARNINGS_H_
 

@@ -7,69 +7,15 @@
 #include <cctype>
 #include <charconv>
 
+#include "node/util/quoted.h"
+
 namespace skein::node {
 namespace {
 
 // Those of <cctype> follow the locale and want an unsigned char.
 bool IsSpace(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
-bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 char ToLower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
-bool IsHex(char c) { return IsDigit(c) || (ToLower(c) >= 'a' && ToLower(c) <= 'f'); }
-int HexValue(char c) { return IsDigit(c) ? c - '0' : ToLower(c) - 'a' + 10; }
 bool IsPrint(char c) { return c >= ' ' && c <= '~'; }
-
-char Unescape(char c) {
-  switch (c) {
-    case 'n':
-      return '\n';
-    case 'r':
-      return '\r';
-    case 't':
-      return '\t';
-    case 'b':
-      return '\b';
-    case 'a':
-      return '\a';
-    default:
-      return c;
-  }
-}
-
-// Reads one word at `*i`; false if its quotes are not balanced.
-bool ReadWord(std::string_view line, size_t* i, std::string* word) {
-  char quote = 0;
-  for (; *i < line.size(); ++*i) {
-    const char c = line[*i];
-    if (quote == 0) {
-      if (IsSpace(c) || c == '\0') return true;
-      if (c == '"' || c == '\'') {
-        quote = c;
-      } else {
-        word->push_back(c);
-      }
-      continue;
-    }
-    if (c == quote) {
-      ++*i;
-      return *i == line.size() || IsSpace(line[*i]);
-    }
-    if (c == '\\' && quote == '"') {
-      if (*i + 3 < line.size() && line[*i + 1] == 'x' && IsHex(line[*i + 2]) && IsHex(line[*i + 3])) {
-        word->push_back(static_cast<char>(HexValue(line[*i + 2]) * 16 + HexValue(line[*i + 3])));
-        *i += 3;
-      } else if (*i + 1 < line.size()) {
-        word->push_back(Unescape(line[++*i]));
-      } else {
-        return false;
-      }
-    } else if (c == '\\' && *i + 1 < line.size() && line[*i + 1] == '\'') {
-      word->push_back(line[++*i]);
-    } else {
-      word->push_back(c);
-    }
-  }
-  return quote == 0;
-}
 
 }  // namespace
 
@@ -116,67 +62,14 @@ std::vector<std::string> SplitBlanks(std::string_view text) {
   return words;
 }
 
-std::vector<std::string_view> SplitLines(std::string_view text) {
-  std::vector<std::string_view> lines;
-  while (true) {
-    const size_t end = text.find('\n');
-    lines.push_back(text.substr(0, end));
-    if (end == std::string_view::npos) return lines;
-    text.remove_prefix(end + 1);
-  }
-}
-
-std::optional<std::vector<std::string>> ReadWords(std::string_view line) {
-  std::vector<std::string> words;
-  size_t i = 0;
-  while (true) {
-    while (i < line.size() && IsSpace(line[i])) ++i;
-    if (i >= line.size() || line[i] == '\0') return words;
-    words.emplace_back();
-    if (!ReadWord(line, &i, &words.back())) return std::nullopt;
-  }
-}
-
 std::string QuoteWord(std::string_view word) {
   const bool plain = !word.empty() && word[0] != '#' && std::all_of(word.begin(), word.end(), [](char c) {
     return IsPrint(c) && c != ' ' && c != '"' && c != '\'' && c != '\\';
   });
   if (plain) return std::string(word);
-  std::string out = "\"";
-  for (const char c : word) {
-    switch (c) {
-      case '"':
-      case '\\':
-        out += '\\';
-        out += c;
-        break;
-      case '\n':
-        out += "\\n";
-        break;
-      case '\r':
-        out += "\\r";
-        break;
-      case '\t':
-        out += "\\t";
-        break;
-      case '\b':
-        out += "\\b";
-        break;
-      case '\a':
-        out += "\\a";
-        break;
-      default:
-        if (IsPrint(c)) {
-          out += c;
-        } else {
-          constexpr char kDigits[] = "0123456789abcdef";
-          out += "\\x";
-          out += kDigits[static_cast<unsigned char>(c) >> 4];
-          out += kDigits[static_cast<unsigned char>(c) & 15];
-        }
-    }
-  }
-  return out + "\"";
+  std::string out;
+  AppendQuoted(word, &out);
+  return out;
 }
 
 std::string JoinWords(const std::vector<std::string>& words) {

@@ -53,15 +53,8 @@ bool SameName(std::string_view a, std::string_view b);  // ignoring case
 
 // Cuts at white space, without any quoting.
 std::vector<std::string> SplitBlanks(std::string_view text);
-// The lines of a text, without their ends; the last may be empty.
-std::vector<std::string_view> SplitLines(std::string_view text);
 
-// Splits a line into words at white space. A word may hold "…" with the escapes \n \r \t \b \a \\ \" \xHH, or '…' with
-// \' only; a closing quote must be followed by white space or the end. nullopt: unbalanced quotes. Source: the
-// redis.conf syntax.
-std::optional<std::vector<std::string>> ReadWords(std::string_view line);
-
-// The word as ReadWords reads it back: itself if it needs no quotes, else "…" with escapes.
+// The word as storage::SplitQuotedWords reads it back: itself if it needs no quotes, else "…" with escapes.
 std::string QuoteWord(std::string_view word);
 // All words, quoted where needed, one space between.
 std::string JoinWords(const std::vector<std::string>& words);

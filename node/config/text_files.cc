@@ -7,16 +7,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <fstream>
 
-#include "bus/util/secret_text.h"
-#include "bus/util/text_file.h"
 #include "node/config/text.h"
+#include "storage/base/utf8.h"
 
 namespace skein::node {
 namespace {
-
-constexpr size_t kLargestFile = 16u << 20;
 
 absl::Status FileError(std::string_view what, int error) {
   return absl::InternalError(Cat(what, ": ", strerror(error)));
@@ -44,38 +40,17 @@ absl::Status SyncFolderOf(const std::string& path) {
 
 }  // namespace
 
-absl::StatusOr<std::string> ReadText(std::istream& in, const std::string& name) {
-  std::string text;
-  char block[65536];
-  while (in.read(block, sizeof block), in.gcount() > 0) {
-    text.append(block, static_cast<size_t>(in.gcount()));
-    if (text.size() > kLargestFile) {
-      return absl::InvalidArgumentError(Cat(name, ": larger than ", kLargestFile >> 20, " MiB"));
-    }
-  }
-  if (const absl::Status status = bus::CleanText(&text); !status.ok()) {
-    return absl::InvalidArgumentError(Cat(name, ": ", std::string(status.message())));
-  }
-  return text;
-}
-
-absl::StatusOr<std::string> ReadTextFile(const std::string& path, std::string_view what) {
-  struct stat info {};
-  if (stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode))
-    return absl::NotFoundError(Cat(what, " '", path, "' is a directory"));
-  std::ifstream in(path, std::ios::binary);
-  if (!in) return absl::NotFoundError(Cat("can't open ", what, " '", path, "': ", strerror(errno)));
-  return ReadText(in, path);
-}
-
 absl::Status WithInvisibleCause(const absl::Status& error, std::string_view line) {
-  const std::string advice = bus::InvisibleCharacterAdvice(line);
-  return advice.empty() ? error : absl::Status(error.code(), Cat(std::string(error.message()), ". ", advice));
+  const std::string found = storage::NameInvisibleCharacter(line);
+  if (found.empty()) return error;
+  return {error.code(),
+          Cat(std::string(error.message()), ". The line contains ", found, ", which counts as part of a word")};
 }
 
 absl::Status ReplaceTextFile(const std::string& path, std::string_view text) {
-  if (text.size() > kLargestFile) {
-    return absl::InternalError(Cat(path, " would be larger than ", kLargestFile >> 20, " MiB, and could not be read"));
+  if (text.size() > kMaxTextFileBytes) {
+    return absl::InternalError(
+        Cat(path, " would be larger than ", kMaxTextFileBytes >> 20, " MiB, and could not be read"));
   }
   struct stat old {};
   // The new text may hold a password, so other users lose their access.

@@ -1,20 +1,16 @@
-// Reading and replacing the text files that people edit: configuration and ACL files.
+// What configuration files and ACL files have in common.
 #ifndef SKEIN_NODE_CONFIG_TEXT_FILES_H_
 #define SKEIN_NODE_CONFIG_TEXT_FILES_H_
 
-#include <istream>
 #include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 
 namespace skein::node {
 
-// Both accept a byte-order mark and any line endings, and refuse more than 16 MiB. `what` names the kind of file in
-// errors, such as "configuration file".
-absl::StatusOr<std::string> ReadText(std::istream& in, const std::string& name);
-absl::StatusOr<std::string> ReadTextFile(const std::string& path, std::string_view what);
+// The limit of storage::ReadTextFile for these files.
+inline constexpr size_t kMaxTextFileBytes = size_t{16} << 20;
 
 // If `line` contains a no-break space or a similar character, adds a note about that character to `error`.
 absl::Status WithInvisibleCause(const absl::Status& error, std::string_view line);

@@ -6,38 +6,18 @@
 #include <string>
 #include <vector>
 
+#include "storage/base/quoted_words.h"
+
 namespace skein::node {
 namespace {
 
 using Words = std::vector<std::string>;
 
-TEST(Text, ReadsWordsAsRedisConfDoes) {
-  const struct {
-    std::string line;
-    std::optional<Words> words;
-  } kCases[] = {
-      {"", Words{}},
-      {"  \t ", Words{}},
-      {"port 6379", Words{"port", "6379"}},
-      {"  save   900\t1\r", Words{"save", "900", "1"}},
-      {R"(requirepass "a b")", Words{"requirepass", "a b"}},
-      {R"(x "\x41\n\t\"\\z")", Words{"x", "A\n\t\"\\z"}},
-      {R"(x 'it\'s "raw" \n')", Words{"x", R"(it's "raw" \n)"}},
-      {R"(x "")", Words{"x", ""}},
-      {R"(x a"b c"d)", std::nullopt},  // something behind a closing quote
-      {R"(x "open)", std::nullopt},
-      {R"(x 'open)", std::nullopt},
-      {R"(x "open\)", std::nullopt},
-      {R"(x "\xg1")", Words{"x", "xg1"}},
-  };
-  for (const auto& c : kCases) EXPECT_EQ(ReadWords(c.line), c.words) << c.line;
-}
-
 TEST(Text, QuotedWordsReadBackTheSame) {
   std::string all;
   for (int c = 1; c < 256; ++c) all += static_cast<char>(c);
   for (const std::string& word : {std::string(), std::string("plain"), std::string("a b"), std::string("#x"), all}) {
-    EXPECT_EQ(ReadWords(QuoteWord(word)), Words{word});
+    EXPECT_EQ(storage::SplitQuotedWords(QuoteWord(word)), Words{word});
   }
   EXPECT_EQ(QuoteWord("plain"), "plain");
 }

@@ -9,6 +9,7 @@
 #include "node/forward/link_rest.h"
 #include "node/replication/wire/flow_proof.h"
 #include "node/util/clock.h"
+#include "storage/base/hex.h"
 
 namespace skein::node {
 namespace {
@@ -29,9 +30,9 @@ void InboundLink::Accept(const ForwardContext* context, ClientSession& s, Args a
   }
   auto link = std::make_unique<InboundLink>(context);
   link->about_ = AboutLink(std::string(argv[2].substr(0, 64)), topology->me().id());
-  if (!FromHex(argv[3], &link->about_.dialler_nonce)) return reply.Error("ERR invalid nonce");
+  if (!storage::FromHex(argv[3], link->about_.dialler_nonce)) return reply.Error("ERR invalid nonce");
   link->about_.acceptor_nonce = bus::NewNonce();
-  reply.Status(HexOf(link->about_.acceptor_nonce));
+  reply.Status(storage::HexOf(link->about_.acceptor_nonce));
   link->SetSession(&s);
   s.relay = std::move(link);
 }

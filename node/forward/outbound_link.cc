@@ -12,6 +12,7 @@
 #include "node/forward/reply_plan.h"
 #include "node/replication/wire/flow_proof.h"
 #include "node/util/clock.h"
+#include "storage/base/hex.h"
 
 namespace skein::node {
 
@@ -84,7 +85,7 @@ bool ForwardChannel::OnData(std::string_view bytes) {
 void OutboundLink::Greet() {
   about_ = AboutLink(context_->peers->topology().me().id(), node_id_);
   about_.dialler_nonce = bus::NewNonce();
-  const std::string nonce = HexOf(about_.dialler_nonce);
+  const std::string nonce = storage::HexOf(about_.dialler_nonce);
   const std::string_view words[] = {kLinkCommand, kLinkVersion, about_.dialler_id, nonce};
   AppendCommand(words, &session_->out);
   context_->connections->io().Touch(*session_);
@@ -92,7 +93,7 @@ void OutboundLink::Greet() {
 
 void OutboundLink::OnChallenge(std::string_view line) {
   challenged_ = true;
-  if (line.starts_with('+') && FromHex(line.substr(1), &about_.acceptor_nonce)) {
+  if (line.starts_with('+') && storage::FromHex(line.substr(1), about_.acceptor_nonce)) {
     failure_ = context_->node->credentials().secrets() != nullptr
                    ? "the two nodes do not have the same cluster-secret"
                    : "one of the two nodes has a new TLS key, which the cluster bus has not announced yet";

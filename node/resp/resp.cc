@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "storage/base/address_space.h"
+#include "storage/base/quoted_words.h"
 
 namespace skein::node {
 namespace {
@@ -21,15 +22,6 @@ size_t LineEnd(std::string_view in, size_t pos) {
 
 bool LineTooLong(std::string_view in, size_t pos) {
   return in.size() - pos > kMaxLine && std::memchr(in.data() + pos, '\r', kMaxLine + 1) == nullptr;
-}
-
-bool IsSpace(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
-
-int HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
 }
 
 // The digits of a short, plain, non-negative number ending in "\r\n" at `p`. Returns the byte after the line, or null:
@@ -101,80 +93,6 @@ bool ParseInteger(std::string_view text, int64_t* value) {
   return true;
 }
 
-bool SplitInline(std::string_view line, std::deque<std::string>* storage, std::vector<std::string_view>* args) {
-  size_t i = 0;
-  while (true) {
-    while (i < line.size() && IsSpace(line[i])) ++i;
-    if (i == line.size() || line[i] == '\0') return true;
-    size_t end = i;
-    while (end < line.size() && !IsSpace(line[end]) && line[end] != '"' && line[end] != '\'' && line[end] != '\0') {
-      ++end;
-    }
-    if (end == line.size() || (line[end] != '"' && line[end] != '\'')) {
-      args->push_back(line.substr(i, end - i));
-      i = end;
-      continue;
-    }
-    std::string word(line.substr(i, end - i));
-    i = end;
-    char quote = 0;
-    for (;; ++i) {
-      if (i == line.size() || line[i] == '\0') {
-        if (quote != 0) return false;
-        break;
-      }
-      const char c = line[i];
-      if (quote == 0) {
-        if (IsSpace(c)) break;
-        if (c == '"' || c == '\'') {
-          quote = c;
-        } else {
-          word.push_back(c);
-        }
-      } else if (c == quote) {
-        // A closing quote must end the word.
-        if (i + 1 < line.size() && !IsSpace(line[i + 1]) && line[i + 1] != '\0') return false;
-        ++i;
-        quote = 0;
-        break;
-      } else if (quote == '"' && c == '\\' && i + 1 < line.size()) {
-        if (line[i + 1] == 'x' && i + 3 < line.size() && HexDigit(line[i + 2]) >= 0 && HexDigit(line[i + 3]) >= 0) {
-          word.push_back(static_cast<char>(HexDigit(line[i + 2]) * 16 + HexDigit(line[i + 3])));
-          i += 3;
-          continue;
-        }
-        ++i;
-        switch (line[i]) {
-          case 'n':
-            word.push_back('\n');
-            break;
-          case 'r':
-            word.push_back('\r');
-            break;
-          case 't':
-            word.push_back('\t');
-            break;
-          case 'b':
-            word.push_back('\b');
-            break;
-          case 'a':
-            word.push_back('\a');
-            break;
-          default:
-            word.push_back(line[i]);
-        }
-      } else if (quote == '\'' && c == '\\' && i + 1 < line.size() && line[i + 1] == '\'') {
-        word.push_back('\'');
-        ++i;
-      } else {
-        word.push_back(c);
-      }
-    }
-    storage->push_back(std::move(word));
-    args->push_back(storage->back());
-  }
-}
-
 ParseResult RequestParser::Fail(std::string_view text) {
   error_ = "Protocol error: ";
   error_ += text;
@@ -190,7 +108,7 @@ ParseResult RequestParser::ParseInline(std::string_view in, std::vector<std::str
   size_t end = static_cast<const char*>(lf) - in.data();
   *consumed = end + 1;
   if (end > 0 && in[end - 1] == '\r') --end;
-  if (!SplitInline(in.substr(0, end), &unquoted_, args)) return Fail("unbalanced quotes in request");
+  if (!storage::SplitQuotedWords(in.substr(0, end), &unquoted_, args)) return Fail("unbalanced quotes in request");
   return ParseResult::kCommand;
 }
 

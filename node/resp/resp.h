@@ -75,10 +75,6 @@ std::string_view PeekFirstArgument(std::string_view in);
 // Reads a decimal as Redis' string2ll does: no spaces, no plus sign, no leading zeros.
 bool ParseInteger(std::string_view text, int64_t* value);
 
-// Splits a line as sdssplitargs does. False: unbalanced quotes. Arguments without quotes are views into `line`; others
-// are put into `storage`.
-bool SplitInline(std::string_view line, std::deque<std::string>* storage, std::vector<std::string_view>* args);
-
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_RESP_RESP_H_

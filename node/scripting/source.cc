@@ -3,7 +3,6 @@
 #include <openssl/sha.h>
 
 #include <algorithm>
-#include <deque>
 #include <optional>
 #include <span>
 #include <vector>
@@ -12,6 +11,7 @@
 #include "absl/strings/escaping.h"
 #include "node/resp/resp.h"
 #include "node/util/words.h"
+#include "storage/base/quoted_words.h"
 #include "storage/rdb/libraries.h"
 
 namespace skein::node {
@@ -21,12 +21,10 @@ absl::Status Refusal(std::string_view why, std::string_view what = {}) {
   return absl::InvalidArgumentError(std::string("ERR ").append(why).append(what));
 }
 
-// Nothing: its quotes do not match.
+// Returns nothing if the line is empty or its quotes are unbalanced.
 std::optional<std::vector<std::string>> FirstLineWords(std::string_view source) {
-  std::deque<std::string> unquoted;
-  std::vector<std::string_view> words;
-  if (!SplitInline(source.substr(0, source.find('\n')), &unquoted, &words) || words.empty()) return std::nullopt;
-  return std::vector<std::string>(words.begin(), words.end());
+  const auto words = storage::SplitQuotedWords(source.substr(0, source.find('\n')));
+  return words.has_value() && !words->empty() ? words : std::nullopt;
 }
 
 // Whether `rest`, which follows the name of redis.call, begins an argument list with a command name in quotes.

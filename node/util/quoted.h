@@ -5,17 +5,19 @@
 #include <string>
 #include <string_view>
 
+#include "absl/strings/str_cat.h"
+
 namespace skein::node {
 
 inline void AppendQuoted(std::string_view bytes, std::string* out) {
-  constexpr std::string_view kSpecial = "\\\"\n\r\t\a\b", kLetters = "\\\"nrtab", kDigits = "0123456789abcdef";
+  constexpr std::string_view kSpecial = "\\\"\n\r\t\a\b", kLetters = "\\\"nrtab";
   out->push_back('"');
   for (const char c : bytes) {
     const auto byte = static_cast<unsigned char>(c);
     if (const size_t special = kSpecial.find(c); special != std::string_view::npos) {
       out->append({'\\', kLetters[special]});
     } else if (byte < ' ' || byte > '~') {
-      out->append({'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]});
+      absl::StrAppend(out, "\\x", absl::Hex(byte, absl::kZeroPad2));
     } else {
       out->push_back(c);
     }

@@ -2,16 +2,18 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <iostream>
 #include <optional>
 #include <set>
 
-#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/command_table.h"
 #include "ops/admin/replica_login.h"
+#include "ops/aof_tool/text.h"
+#include "storage/base/text_file.h"
 
 namespace skein::admin {
 namespace {
@@ -279,13 +281,12 @@ absl::StatusOr<std::vector<std::string>> ActionOperands(const Arguments& argumen
   const std::vector<std::string>& all = arguments.operands();
   std::vector<std::string> operands(all.size() > 1 ? all.begin() + 2 : all.end(), all.end());
   if (!arguments.Has("-x")) return operands;
-  std::string input(kMaxInputBytes + 1, '\0');
-  input.resize(std::fread(input.data(), 1, input.size(), stdin));
-  if (input.size() > kMaxInputBytes) return absl::InvalidArgumentError("-x: standard input is longer than 1 MiB");
-  if (input.starts_with("\xff\xfe") || input.starts_with("\xfe\xff")) {
-    return absl::InvalidArgumentError("-x: standard input is in UTF-16; save the file as UTF-8");
+  ASSIGN_OR_RETURN(const std::string text, storage::ReadText(std::cin, "-x: standard input", kMaxInputBytes));
+  // A short password in UTF-16 need not have a zero byte.
+  if (!ops::IsUtf8(text)) {
+    return absl::InvalidArgumentError("-x: standard input is not UTF-8. If it is in UTF-16, save it as UTF-8");
   }
-  input = bus::WithoutFileMarks(input);
+  std::string input = storage::ValueOfText(text);
   // A missing file upstream in a pipeline must not remove a password.
   if (input.empty()) return absl::InvalidArgumentError("-x: standard input is empty");
   operands.push_back(std::move(input));

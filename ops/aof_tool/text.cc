@@ -1,10 +1,12 @@
 #include "ops/aof_tool/text.h"
 
-#include <algorithm>
 #include <charconv>
-#include <chrono>
 #include <cstdio>
+#include <cstring>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/time/time.h"
 #include "storage/base/utf8.h"
 
 namespace skein::ops {
@@ -15,129 +17,48 @@ using storage::Utf8Length;
 namespace {
 
 constexpr UnixMillis kSecond = 1000;
-constexpr UnixMillis kDay = 24 * 60 * 60 * kSecond;
 // A number below this is seconds: milliseconds below it were before March 1973.
 constexpr uint64_t kFirstMillis = 100'000'000'000;
 
-// Takes `digits` digits off the front.
-bool TakeNumber(std::string_view* text, size_t digits, int* value) {
-  if (text->size() < digits) return false;
-  *value = 0;
-  for (const char c : text->substr(0, digits)) {
-    if (c < '0' || c > '9') return false;
-    *value = *value * 10 + (c - '0');
-  }
-  text->remove_prefix(digits);
-  return true;
-}
-
-bool Take(std::string_view* text, std::string_view any_of) {
-  if (text->empty() || any_of.find(text->front()) == std::string_view::npos) return false;
-  text->remove_prefix(1);
-  return true;
-}
-
-// "004" of ".004": what is finer than a millisecond is dropped.
-bool TakeFraction(std::string_view* text, UnixMillis* millis) {
-  if (!Take(text, ".,")) return true;
-  size_t digits = 0;
-  for (UnixMillis unit = 100; !text->empty() && text->front() >= '0' && text->front() <= '9'; unit /= 10, ++digits) {
-    *millis += (text->front() - '0') * unit;
-    text->remove_prefix(1);
-  }
-  return digits > 0;
-}
-
-// Takes one of the three-letter `names` off the front, and returns its number from 1, or 0.
-int TakeName(std::string_view* text, std::string_view names) {
-  for (size_t at = 0; at < names.size(); at += 4) {
-    if (!text->starts_with(names.substr(at, 3))) continue;
-    text->remove_prefix(3);
-    return static_cast<int>(at / 4 + 1);
-  }
-  return 0;
-}
-
-// Other names of zones are ambiguous, and so is "UTC+2", which POSIX places west of Greenwich.
-bool TakeZone(std::string_view* text, int* minutes_east) {
-  Take(text, " ");
-  if (Take(text, "Zz") || TakeName(text, "UTC GMT utc") != 0) return true;
-  const int sign = text->starts_with('-') ? -1 : 1;
-  int hours = 0, minutes = 0;
-  if (!Take(text, "+-") || !TakeNumber(text, 2, &hours)) return false;
-  if ((Take(text, ":") || (!text->empty() && text->front() != ' ')) && !TakeNumber(text, 2, &minutes)) return false;
-  *minutes_east = sign * (hours * 60 + minutes);
-  // Go prints the name of the zone after its offset.
-  if (text->size() > 3 && text->front() == ' ' &&
-      std::ranges::all_of(text->substr(1), [](char c) { return c >= 'A' && c <= 'Z'; })) {
-    *text = {};
-  }
-  return hours <= 23 && minutes <= 59;
-}
-
-struct DateFields {
-  int year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0, minutes_east = 0;
-  UnixMillis millis = 0;
+// The formats of docs/point-in-time.md, for absl::ParseTime. Each may follow the name of a weekday.
+constexpr const char* kTimeFormats[] = {
+    "%E4Y-%m-%d%ET%H:%M:%E*S %Ez",   // ISO 8601
+    "%E4Y-%m-%d%ET%H:%M %Ez",        // ISO 8601 without seconds
+    "%E4Y%m%d%ET%H%M%E*S %Ez",       // ISO 8601 without separators
+    "%E4Y-%m-%d%ET%H-%M-%E*S %Ez",   // the names of backups
+    "%E4Y-%m-%d %H:%M:%E*S %Ez",     // PostgreSQL, Go and systemd
+    "%E4Y-%m-%d %H:%M %Ez",          // the same without seconds
+    "%E4Y/%m/%d %H:%M:%E*S %Ez",     // logs that write the date with slashes
+    "%b %d %H:%M:%E*S %Ez %E4Y",     // date
+    "%b %d %I:%M:%E*S %p %Ez %E4Y",  // date in the locale en_US
+    "%d %b %H:%M:%E*S %Ez %E4Y",     // date in the locale en_GB
+    "%b %d %H:%M:%E*S %E4Y %Ez",     // Git
+    "%d %b %E4Y %H:%M:%E*S %Ez",     // HTTP and RFC 2822
+    "%d %b %E4Y %I:%M:%E*S %p %Ez",  // date in the locale en_US, second form
+    "%d/%b/%E4Y:%H:%M:%E*S %Ez",     // access logs
 };
 
-bool TakeHalfOfDay(std::string_view* text, int* hour) {
-  const int half = TakeName(text, " AM, PM");
-  if (half == 0) return true;
-  if (*hour == 0 || *hour > 12) return false;
-  *hour = *hour % 12 + 12 * (half - 1);
-  return true;
-}
-
-// The letters are those of strftime, except that T separates the date from the time.
-bool TakeDateField(char letter, std::string_view* text, DateFields* fields) {
-  switch (letter) {
-    case 'Y':
-      return TakeNumber(text, 4, &fields->year);
-    case 'm':
-      return TakeNumber(text, 2, &fields->month);
-    case 'b':
-      fields->month = TakeName(text, "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec");
-      return fields->month != 0;
-    case 'd':
-      return TakeNumber(text, 2, &fields->day);
-    case 'e':
-      Take(text, " ");
-      return TakeNumber(text, 2, &fields->day) || TakeNumber(text, 1, &fields->day);
-    case 'T':
-      return Take(text, "Tt ");
-    case 'H':
-      return TakeNumber(text, 2, &fields->hour);
-    case 'M':
-      return TakeNumber(text, 2, &fields->minute);
-    case 'S':
-      return TakeNumber(text, 2, &fields->second) && TakeFraction(text, &fields->millis) &&
-             TakeHalfOfDay(text, &fields->hour);
-    case 'z':
-      return TakeZone(text, &fields->minutes_east);
-    default:
-      return Take(text, {&letter, 1});
-  }
-}
-
-std::optional<UnixMillis> ParseDateAs(std::string_view form, std::string_view text) {
-  DateFields f;
-  for (const char letter : form) {
-    if (!TakeDateField(letter, &text, &f)) return std::nullopt;
-  }
-  const auto date = std::chrono::year(f.year) / f.month / f.day;
-  if (!text.empty() || !date.ok() || f.hour > 23 || f.minute > 59 || f.second > 60) return std::nullopt;
-  const UnixMillis days = std::chrono::sys_days(date).time_since_epoch().count();
-  return days * kDay + ((f.hour * 60 + f.minute - f.minutes_east) * 60 + f.second) * kSecond + f.millis;
-}
-
 std::optional<UnixMillis> ParseDate(std::string_view text) {
-  if (TakeName(&text, "Mon Tue Wed Thu Fri Sat Sun") != 0) {
-    Take(&text, ",");
-    Take(&text, " ");
+  constexpr std::string_view kDigits = "0123456789";
+  // Abseil accepts fields of one digit. Without separators, a missing digit would therefore shift the later fields.
+  const size_t digits = text.find_first_not_of(kDigits);
+  if (digits > 4 && (digits != 8 || text.find_first_not_of(kDigits, 9) != 15)) return std::nullopt;
+  // Go prints the name of the zone after an offset such as "+0100".
+  if (const size_t space = text.find_last_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+      space != std::string_view::npos && space >= 5 && text[space] == ' ' && text.size() - space > 3 &&
+      (text[space - 5] == '+' || text[space - 5] == '-')) {
+    text = text.substr(0, space);
   }
-  for (const char* const form : {"Y-m-dTH:M:Sz", "Y-m-dTH:Mz", "Y-m-dTH-M-Sz", "YmdTHMSz", "Y/m/d H:M:Sz",
-                                 "b e H:M:Sz Y", "b e H:M:S Yz", "e b Y H:M:Sz", "e b H:M:Sz Y", "d/b/Y:H:M:Sz"}) {
-    if (const std::optional<UnixMillis> time = ParseDateAs(form, text)) return time;
+  // Other names of zones are ambiguous, and so is "UTC+2", which POSIX places west of Greenwich.
+  std::string date = absl::StrReplaceAll(std::string(text), {{"UTC", "Z"}, {"utc", "Z"}, {"GMT", "Z"}});
+  // ISO 8601 allows a decimal comma.
+  if (const size_t comma = date.find(',', std::strlen("Wednesday,")); comma != std::string::npos) date[comma] = '.';
+  for (const std::string weekday : {"", "%a ", "%a, "}) {
+    for (const char* const format : kTimeFormats) {
+      absl::Time time;
+      if (!absl::ParseTime(weekday + format, date, &time, nullptr)) continue;
+      if (time != absl::InfinitePast() && time != absl::InfiniteFuture()) return absl::ToUnixMillis(time);
+    }
   }
   return std::nullopt;
 }
@@ -147,15 +68,7 @@ std::optional<UnixMillis> ParseDate(std::string_view text) {
 std::string TimeText(UnixMillis time) {
   // The years 0 to 9999.
   if (time < -62'167'219'200 * kSecond || time >= 253'402'300'800 * kSecond) return std::to_string(time) + " ms";
-  const auto point = std::chrono::sys_time<std::chrono::milliseconds>(std::chrono::milliseconds(time));
-  const auto days = std::chrono::floor<std::chrono::days>(point);
-  const std::chrono::year_month_day date(days);
-  const auto within = static_cast<unsigned>((point - days).count());
-  char text[40];
-  std::snprintf(text, sizeof(text), "%04d-%02u-%02uT%02u:%02u:%02u.%03uZ", static_cast<int>(date.year()),
-                static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()), within / 3'600'000,
-                within / 60'000 % 60, within / 1000 % 60, within % 1000);
-  return text;
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(time), absl::UTCTimeZone());
 }
 
 std::optional<uint64_t> ParseNumber(std::string_view text, uint64_t max) {
@@ -173,10 +86,9 @@ std::optional<UnixMillis> ParseTime(std::string_view text) {
   if (*whole >= kFirstMillis) {
     return point == std::string_view::npos ? std::optional<UnixMillis>(static_cast<UnixMillis>(*whole)) : std::nullopt;
   }
-  UnixMillis millis = 0;
-  std::string_view rest = point == std::string_view::npos ? std::string_view() : text.substr(point);
-  if (!TakeFraction(&rest, &millis) || !rest.empty()) return std::nullopt;
-  return static_cast<UnixMillis>(*whole) * kSecond + millis;
+  absl::Duration since_epoch;
+  if (text.ends_with('.') || !absl::ParseDuration(std::string(text) + "s", &since_epoch)) return std::nullopt;
+  return absl::ToInt64Milliseconds(since_epoch);
 }
 
 std::string SizeText(uint64_t bytes) {
@@ -218,9 +130,7 @@ std::string Printable(std::string_view bytes) {
     } else if (c == '\t') {
       out.append("\\t");
     } else if (length == 0 || byte < 0x20 || byte == 0x7f) {
-      char escaped[8];
-      std::snprintf(escaped, sizeof(escaped), "\\x%02x", byte);
-      out.append(escaped);
+      absl::StrAppend(&out, "\\x", absl::Hex(byte, absl::kZeroPad2));
     } else {
       out.append(bytes.substr(0, length));
     }

@@ -2,6 +2,7 @@
 
 #include "gtest/gtest.h"
 #include "ops/aof_tool/json.h"
+#include "ops/aof_tool/restore_time.h"
 
 namespace skein::ops {
 namespace {
@@ -37,6 +38,31 @@ TEST(Text, Times) {
                           "2023-11-14T24:00:00Z", "2023-11-14T22:13:20.Z", "2023-11-14T22:13:20ZZ", "-1", "17000000x",
                           "1700000000.", "1700000000004.5", "2023-11-14T22:13:20+2:00", "99999999999999999999999"}) {
     EXPECT_EQ(ParseTime(bad), std::nullopt) << bad;
+  }
+}
+
+TEST(Text, TimesOfTheManual) {
+  constexpr storage::UnixMillis kTime = 1'772'447'395'000;
+  for (const char* text :
+       {"2026-03-02T12:29:55+02:00", "20260302T102955Z", "2026-03-02 11:29:55 +0100 CET",
+        "2026-03-02 10:29:55 +0000 UTC", "Mon 2026-03-02 10:29:55 UTC", "Mon Mar  2 10:29:55 UTC 2026",
+        "Mon, 02 Mar 2026 10:29:55 GMT", "02/Mar/2026:10:29:55 +0000", "2026/03/02 10:29:55 UTC",
+        "Mon  2 Mar 10:29:55 UTC 2026", "Mon 02 Mar 2026 12:29:55 PM +02", "Mon Mar 2 11:29:55 2026 +0100",
+        "2026-03-02T10-29-55Z", "1772447395"}) {
+    EXPECT_EQ(ParseRestoreTime(text).value_or(0), kTime) << text;
+  }
+  for (const char* text : {"2026-03-02T12:29:55,870+0200", "2026-03-02 10:29:55.870123+00", "20260302T102955.870Z",
+                           "1772447395.8709", "1772447395870", "1772447395870999", "1772447395870999999"}) {
+    EXPECT_EQ(ParseRestoreTime(text).value_or(0), kTime + 870) << text;
+  }
+  EXPECT_EQ(ParseTime("2026-03-02 10:29 UTC"), kTime - 55'000);
+}
+
+TEST(Text, ATimeIsNotGuessed) {
+  for (const char* text : {"infinite-future", "infinite-past", "2026032T102955Z", "20260302T10295Z",
+                           "26-03-02T10:29:55Z", "02 Mar 26 10:29:55 GMT", "2026-03-02 10:29:55 +100",
+                           "2026-03-02 10:29:55 CET", "2026-03-02 10:29:55 +0000 PM", "Mar 2 13:29:55 PM UTC 2026"}) {
+    EXPECT_EQ(ParseTime(text), std::nullopt) << text;
   }
 }
 

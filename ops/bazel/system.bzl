@@ -7,6 +7,7 @@ _ABSL_MODULES = [
     "absl_str_format",
     "absl_strings",
     "absl_symbolize",
+    "absl_time",
 ]
 
 # Where GCC on x86-64 knows that a copy has at most a few KiB, it uses string instructions, which are slower than memcpy.

@@ -1,31 +1,57 @@
 #include "storage/base/utf8.h"
 
-#include <cstdint>
+#include <utf8proc.h>
+
+#include <algorithm>
+
+#include "absl/strings/str_format.h"
 
 namespace skein::storage {
+namespace {
+
+// Returns the length of the first character, or 0 if the bytes do not start with one.
+size_t DecodeUtf8(std::string_view bytes, utf8proc_int32_t* code) {
+  const auto* const data = reinterpret_cast<const utf8proc_uint8_t*>(bytes.data());
+  return std::max<utf8proc_ssize_t>(0, utf8proc_iterate(data, std::ssize(bytes), code));
+}
+
+std::string_view VisiblePrefix(std::string_view text) {
+  size_t end = 0;
+  utf8proc_int32_t code = 0;
+  while (const size_t length = DecodeUtf8(text.substr(end), &code)) {
+    const std::string_view category = utf8proc_category_string(code);
+    if ((category == "Cc" || category == "Cf" || category.starts_with('Z')) && code != ' ' && code != '\t') break;
+    end += length;
+  }
+  return text.substr(0, end);
+}
+
+}  // namespace
 
 size_t Utf8Length(std::string_view bytes) {
-  if (bytes.empty()) return 0;
-  const auto at = [&](size_t i) { return static_cast<unsigned char>(bytes[i]); };
-  const unsigned char first = at(0);
-  if (first < 0x80) return 1;
-  size_t length = 0;
-  uint32_t value = 0;
-  uint32_t least = 0;
-  if ((first & 0xe0) == 0xc0) {
-    length = 2, value = first & 0x1f, least = 0x80;
-  } else if ((first & 0xf0) == 0xe0) {
-    length = 3, value = first & 0x0f, least = 0x800;
-  } else if ((first & 0xf8) == 0xf0) {
-    length = 4, value = first & 0x07, least = 0x10000;
-  }
-  if (length == 0 || bytes.size() < length) return 0;
-  for (size_t i = 1; i < length; ++i) {
-    if ((at(i) & 0xc0) != 0x80) return 0;
-    value = value << 6 | (at(i) & 0x3f);
-  }
-  const bool surrogate = value >= 0xd800 && value <= 0xdfff;
-  return value < least || value > 0x10ffff || surrogate ? 0 : length;
+  utf8proc_int32_t code = 0;
+  return DecodeUtf8(bytes, &code);
+}
+
+std::string NameInvisibleCharacter(std::string_view text) {
+  text.remove_prefix(VisiblePrefix(text).size());
+  if (text.empty()) return "";
+  utf8proc_int32_t code = 0;
+  if (DecodeUtf8(text, &code) == 0) return "a byte that is not UTF-8";
+  return absl::StrFormat("%s (U+%04X)", code == '\n' || code == '\r' ? "a line break" : "an invisible character", code);
+}
+
+std::string VisibleExcerpt(std::string_view word) {
+  const std::string_view visible = VisiblePrefix(word);
+  return std::string(visible) + (visible.size() < word.size() ? "..." : "");
+}
+
+std::string StrayCharacterWarning(std::string_view subject, std::string_view secret) {
+  std::string found = NameInvisibleCharacter(secret);
+  if (secret.starts_with(' ') || secret.ends_with(' ')) found = "a leading or trailing space";
+  if (secret.find('\t') != std::string_view::npos) found = "a tab";
+  if (found.empty()) return "";
+  return std::string(subject) + " contains " + found + ", which counts as part of it";
 }
 
 }  // namespace skein::storage

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "absl/strings/str_cat.h"
+
 namespace skein::storage {
 namespace {
 
@@ -15,12 +17,7 @@ void AppendLine(std::string* out, std::string_view word, std::initializer_list<u
   out->append("\n");
 }
 
-std::string Hex8(uint32_t value) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string hex;
-  for (int shift = 28; shift >= 0; shift -= 4) hex.push_back(kDigits[(value >> shift) & 15]);
-  return hex;
-}
+std::string ChecksumLine(uint32_t crc) { return absl::StrCat("checksum ", absl::Hex(crc, absl::kZeroPad8), "\n"); }
 
 // Takes the manifest apart, line by line and word by word. The first thing that is wrong stays in error().
 class Parser {
@@ -161,14 +158,14 @@ std::string EncodeManifest(const Manifest& manifest) {
       AppendLine(&text, "reign " + reign.IdHex(), {reign.epoch, reign.first_lsn});
   }
   const uint32_t crc = Crc32c(text);
-  return text.append("checksum ").append(Hex8(crc)).append("\n");
+  return text.append(ChecksumLine(crc));
 }
 
 absl::StatusOr<Manifest> ParseManifest(std::string_view text) {
   constexpr size_t kChecksumLine = sizeof("checksum 01234567\n") - 1;
   if (text.size() < kChecksumLine) return absl::DataLossError("the file is incomplete");
   const std::string_view lines = text.substr(0, text.size() - kChecksumLine);
-  if (text.substr(lines.size()) != "checksum " + Hex8(Crc32c(lines)) + "\n") {
+  if (text.substr(lines.size()) != ChecksumLine(Crc32c(lines))) {
     return absl::DataLossError("its checksum does not match");
   }
   // Only a whole file is asked for its version, so that damage is never taken for the future.

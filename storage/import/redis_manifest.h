@@ -26,10 +26,6 @@ inline constexpr uint64_t kMaxRedisManifest = 16u << 20;
 // or nothing at all. Words after the six that are known are passed over, as Redis does.
 absl::StatusOr<RedisManifest> ParseRedisManifest(std::string_view text);
 
-// A line as words: bare, in double quotes with escapes (\n, \r, \t, \b, \a, \xHH), or in single quotes. False if the
-// quotes are unbalanced.
-bool SplitRedisWords(std::string_view line, std::vector<std::string>* words);
-
 }  // namespace skein::storage
 
 #endif  // SKEIN_STORAGE_IMPORT_REDIS_MANIFEST_H_

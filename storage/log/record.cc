@@ -10,6 +10,7 @@
 #include <limits>
 
 #include "glog/logging.h"
+#include "storage/base/hex.h"
 #include "storage/log/effect.h"
 
 namespace skein::storage {
@@ -163,26 +164,11 @@ std::optional<Mark> DecodeMark(std::string_view bytes, uint64_t salt) {
   return mark;
 }
 
-std::string Reign::IdHex() const {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string hex;
-  for (const uint8_t byte : id) {
-    hex.push_back(kDigits[byte >> 4]);
-    hex.push_back(kDigits[byte & 15]);
-  }
-  return hex;
-}
+std::string Reign::IdHex() const { return HexOf(id); }
 
 std::optional<std::array<uint8_t, 16>> ParseReignId(std::string_view hex) {
   std::array<uint8_t, 16> id;
-  if (hex.size() != 2 * id.size()) return std::nullopt;
-  for (size_t i = 0; i < hex.size(); ++i) {
-    const char c = hex[i];
-    const bool digit = c >= '0' && c <= '9';
-    if (!digit && !(c >= 'a' && c <= 'f')) return std::nullopt;
-    const uint8_t nibble = static_cast<uint8_t>(digit ? c - '0' : c - 'a' + 10);
-    id[i / 2] = static_cast<uint8_t>(i % 2 == 0 ? nibble << 4 : id[i / 2] | nibble);
-  }
+  if (!FromHex(hex, id)) return std::nullopt;
   return id;
 }
 

@@ -2,10 +2,10 @@
 
 #include <xxhash.h>
 
-#include <cstdio>
 #include <limits>
 #include <memory>
 
+#include "absl/strings/str_cat.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/value_type.h"
@@ -27,10 +27,7 @@ Digest DigestOfParts(const Entry& entry, uint64_t seed) {
 }  // namespace
 
 std::string Digest::Hex() const {
-  char text[41];
-  std::snprintf(text, sizeof(text), "%08x%016llx%016llx", 0u, static_cast<unsigned long long>(high),
-                static_cast<unsigned long long>(low));
-  return text;
+  return absl::StrCat("00000000", absl::Hex(high, absl::kZeroPad16), absl::Hex(low, absl::kZeroPad16));
 }
 
 Digest DigestOf(uint32_t db, const Entry& entry) {

@@ -149,9 +149,10 @@ def test_a_password_with_blank_lines_works_and_is_reported(release: Release) -> 
     release.access.password = "sesame\n"
     release.settle()
     assert "WARNING: the password in the Secret ours" in namespace.helm("get", "notes", release.name)
-    assert "'password' ends with blank lines" in namespace.helm("test", release.name, "--logs")
+    assert "'password' contains a line break" in namespace.helm("test", release.name, "--logs")
     store("sesame\n", previous="sesame\n\n")  # as the warning advises
-    wait_for("the change", lambda: "'previous-password' ends" in namespace.kubectl("logs", "kv-skein-0", "-creload"))
+    wait_for("the change", lambda: "'previous-password' contains"
+             in namespace.kubectl("logs", "kv-skein-0", "-creload"))
     for release.access.password in ("sesame", "sesame\n"):
         wait_for("a login", lambda: release.call("PING"))
 

@@ -4,9 +4,9 @@
 
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "glog/logging.h"
+#include "storage/base/hex.h"
 
 namespace skein::node {
 namespace {
@@ -18,27 +18,12 @@ std::string ArgumentsDigest(Args words) {
   uint8_t digest[32];
   unsigned size = 0;
   CHECK(EVP_Digest(text.data(), text.size(), digest, &size, EVP_sha256(), nullptr) == 1 && size == sizeof digest);
-  return HexOf(digest, sizeof digest);
+  return storage::HexOf(digest);
 }
 
 std::vector<std::string_view> Views(const std::vector<std::string>& words) { return {words.begin(), words.end()}; }
 
 }  // namespace
-
-std::string HexOf(const uint8_t* bytes, size_t count) {
-  return absl::BytesToHexString({reinterpret_cast<const char*>(bytes), count});
-}
-
-bool FromHex(std::string_view hex, uint8_t* bytes, size_t count) {
-  if (hex.size() != 2 * count) return false;
-  const auto digit = [](char c) { return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1; };
-  for (size_t i = 0; i < count; ++i) {
-    const int high = digit(hex[2 * i]), low = digit(hex[2 * i + 1]);
-    if (high < 0 || low < 0) return false;
-    bytes[i] = static_cast<uint8_t>(high << 4 | low);
-  }
-  return true;
-}
 
 bus::Introduction AboutFlow(Args words, const std::string& dialler_id, const bus::Nonce& dialler_nonce,
                             const bus::Nonce& acceptor_nonce, const std::string& acceptor_id) {
@@ -59,18 +44,21 @@ FlowChallenge::~FlowChallenge() {
   if (!proven_) unproven_->fetch_add(1, std::memory_order_relaxed);
 }
 
-std::string FlowChallenge::Line() const { return absl::StrCat("CHALLENGE ", kOldestFlowVersion, " ", HexOf(nonce_)); }
+std::string FlowChallenge::Line() const {
+  return absl::StrCat("CHALLENGE ", kOldestFlowVersion, " ", storage::HexOf(nonce_));
+}
 
 std::optional<std::string> FlowChallenge::Prove(Args words, const bus::Secrets& secrets,
                                                 const std::string& acceptor_id) {
   bus::Nonce theirs;
   bus::Proof proof;
-  if (words.size() != 4 || !FromHex(words[2], &theirs) || !FromHex(words[3], &proof)) return std::nullopt;
+  if (words.size() != 4 || !storage::FromHex(words[2], theirs) || !storage::FromHex(words[3], proof))
+    return std::nullopt;
   const bus::Introduction about = AboutFlow(Views(words_), request_.replica_id, theirs, nonce_, acceptor_id);
   const int secret = secrets.Check(bus::TrustRole::kDialler, about, proof);
   if (secret < 0) return std::nullopt;
   proven_ = true;
-  return HexOf(secrets.Prove(static_cast<size_t>(secret), bus::TrustRole::kAcceptor, about));
+  return storage::HexOf(secrets.Prove(static_cast<size_t>(secret), bus::TrustRole::kAcceptor, about));
 }
 
 FlowProver::FlowProver(std::vector<std::string> words, std::string dialler_id, bus::SecretsPtr secrets)
@@ -82,14 +70,14 @@ absl::StatusOr<std::vector<std::string>> FlowProver::Answer(std::string_view cha
   }
   const std::string head = absl::StrCat("CHALLENGE ", kOldestFlowVersion, " ");
   bus::Nonce theirs;
-  if (theirs_ || !challenge.starts_with(head) || !FromHex(challenge.substr(head.size()), &theirs)) {
+  if (theirs_ || !challenge.starts_with(head) || !storage::FromHex(challenge.substr(head.size()), theirs)) {
     return absl::InvalidArgumentError("its challenge is not understood");
   }
   theirs_ = theirs;
   nonce_ = bus::NewNonce();
   const bus::Introduction about = AboutFlow(Views(words_), dialler_id_, *nonce_, theirs, "");
-  return std::vector<std::string>{"LOGSYNC", "PROVE", HexOf(*nonce_),
-                                  HexOf(secrets_->Prove(0, bus::TrustRole::kDialler, about))};
+  return std::vector<std::string>{"LOGSYNC", "PROVE", storage::HexOf(*nonce_),
+                                  storage::HexOf(secrets_->Prove(0, bus::TrustRole::kDialler, about))};
 }
 
 std::string FlowProver::AcceptorId(std::string_view line) {
@@ -108,7 +96,7 @@ absl::Status FlowProver::Check(std::string_view* line, const std::string& accept
   }
   const size_t at = line->rfind(' ');
   bus::Proof proof;
-  if (at == std::string_view::npos || !FromHex(line->substr(at + 1), &proof) ||
+  if (at == std::string_view::npos || !storage::FromHex(line->substr(at + 1), proof) ||
       secrets_->Check(bus::TrustRole::kAcceptor, AboutFlow(Views(words_), dialler_id_, *nonce_, *theirs_, acceptor_id),
                       proof) < 0) {
     return absl::PermissionDeniedError("it does not prove that it knows cluster-secret");

@@ -21,18 +21,6 @@ namespace skein::node {
 bus::Introduction AboutFlow(Args words, const std::string& dialler_id, const bus::Nonce& dialler_nonce,
                             const bus::Nonce& acceptor_nonce, const std::string& acceptor_id);
 
-std::string HexOf(const uint8_t* bytes, size_t count);
-template <typename Array>
-std::string HexOf(const Array& bytes) {
-  return HexOf(bytes.data(), bytes.size());
-}
-// False if it is not exactly that many lower-case digits.
-bool FromHex(std::string_view hex, uint8_t* bytes, size_t count);
-template <typename Array>
-bool FromHex(std::string_view hex, Array* bytes) {
-  return FromHex(hex, bytes->data(), bytes->size());
-}
-
 // A LOGSYNC that has to be proven, with the session that said it. Counts itself as unproven unless it has been.
 class FlowChallenge {
  public:

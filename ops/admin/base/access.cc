@@ -7,13 +7,14 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/reply.h"
 #include "ops/admin/base/server_names.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/aof_tool/text.h"
+#include "storage/base/text_file.h"
+#include "storage/base/utf8.h"
 
 namespace skein::admin {
 namespace {
@@ -102,7 +103,7 @@ absl::StatusOr<std::vector<Address>> Address::ParseList(std::string_view text) {
 std::string Address::Text() const { return host + ":" + std::to_string(port); }
 
 void WarnOfStrayCharacters(std::string_view subject, std::string_view secret, Output& output) {
-  const std::string warning = bus::StrayCharacterWarning(subject, secret);
+  const std::string warning = storage::StrayCharacterWarning(subject, secret);
   if (!warning.empty()) output.Warn("warning: " + warning + ".");
 }
 
@@ -137,7 +138,8 @@ absl::StatusOr<Access> ReadAccess(const Arguments& arguments, Side side) {
   access.sni = arguments.Value(prefix + "sni");
   access.password_hint = fmt::format("Give the password in {} or with {}askpass.", variable, prefix);
   const char* const inherited = std::getenv(variable);
-  access.password = arguments.Value(prefix + "pass", inherited != nullptr ? inherited : "");
+  // Kubernetes and "$(cat FILE)" fill the variable with the text of a file.
+  access.password = arguments.Value(prefix + "pass", inherited != nullptr ? storage::ValueOfText(inherited) : "");
   if (arguments.Has(prefix + "askpass")) {
     const char* const typed = getpass(side == Side::kTarget ? "Password: " : "Password of the source: ");
     access.password = typed != nullptr ? typed : "";

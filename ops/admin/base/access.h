@@ -59,7 +59,7 @@ enum class Side : uint8_t {
   kSource,  // --source-user, --source-pass, --source-askpass, --source-tls, ...; SKEIN_SOURCE_AUTH
 };
 
-// Warns if a secret has blank lines, spaces at its ends or invisible characters (bus/util/secret_text.h).
+// Warns if a secret has blank lines, spaces at its ends or invisible characters (storage/base/utf8.h).
 void WarnOfStrayCharacters(std::string_view subject, std::string_view secret, Output& output);
 
 // Returns the connection options of one side. Every command has the kTarget options. A command with a source adds the

@@ -15,13 +15,13 @@
 #include <cstring>
 #include <utility>
 
-#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "node/resp/client.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/server_names.h"
 #include "ops/admin/base/status_macros.h"
+#include "storage/base/utf8.h"
 
 namespace skein::admin {
 namespace {
@@ -44,27 +44,20 @@ std::string TlsFailure(const SSL* tls) {
 
 absl::Status Authenticate(Connection& connection, const Access& access) {
   if (access.user.empty() && access.password.empty()) return absl::OkStatus();
-  node::AuthHandshake auth;
-  auth.Add(access.user, access.password);
-  // "$(cat FILE)" keeps the CR of a file that was saved on Windows.
-  const std::string typed = bus::WithoutFileMarks(access.password);
-  if (typed != access.password) auth.Add(access.user, typed);
-  Reply reply;
-  while (auth.pending()) {
-    connection.QueueRaw(auth.command());
-    RETURN_IF_ERROR(connection.Flush());
-    ASSIGN_OR_RETURN(reply, connection.ReceiveUnlessFull());
-    if (absl::Status status = connection.Check(reply); absl::IsUnavailable(status)) return status;
-    auth.OnReply(!reply.is_error());
-  }
+  std::vector<std::string> words = {"AUTH", access.password};
+  if (!access.user.empty()) words.insert(words.begin() + 1, access.user);
+  connection.QueueRaw(node::EncodeCommand(words));
+  RETURN_IF_ERROR(connection.Flush());
+  ASSIGN_OR_RETURN(const Reply reply, connection.ReceiveUnlessFull());
+  if (absl::Status status = connection.Check(reply); absl::IsUnavailable(status)) return status;
   // As in redis-cli, a password that the server does not need is no obstacle.
-  if (!auth.rejected() || reply.text.find("without any password configured") != std::string::npos ||
+  if (!reply.is_error() || reply.text.find("without any password configured") != std::string::npos ||
       reply.text.ends_with("no password is set")) {
     return absl::OkStatus();
   }
-  const std::string cause = bus::DescribeStrayCharacters(typed);
+  const std::string cause = storage::StrayCharacterWarning("The password that was given", access.password);
   return absl::UnauthenticatedError(std::string(connection.Check(reply).message()) +
-                                    (cause.empty() ? "" : " The password that was given " + cause + "."));
+                                    (cause.empty() ? "" : " " + cause + "."));
 }
 
 // Whether the refusal of a login at `address` stands for the whole cluster: no other member accepts the login, and one

@@ -13,6 +13,7 @@
 #include "fmt/ranges.h"
 #include "ops/admin/data/claim.h"
 #include "ops/aof_tool/text.h"
+#include "storage/base/hex.h"
 
 namespace skein::admin {
 namespace {
@@ -93,7 +94,7 @@ std::string Sha256::Finish() {
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned size = 0;
   if (EVP_DigestFinal_ex(context_.get(), digest, &size) != 1) std::abort();
-  return fmt::format("{:02x}", fmt::join(digest, digest + size, ""));
+  return storage::HexOf({digest, size});
 }
 
 uint64_t BackupManifest::Keys() const {

@@ -3,10 +3,10 @@
 #include <curl/curl.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
-#include "absl/strings/ascii.h"
-#include "fmt/format.h"
+#include "absl/strings/str_replace.h"
 #include "ops/admin/base/interrupt.h"
 
 namespace skein::admin {
@@ -31,6 +31,12 @@ int OnProgress(void*, curl_off_t, curl_off_t, curl_off_t, curl_off_t) { return A
 CURL* NewHandle() {
   static const bool initialized = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
   return initialized ? curl_easy_init() : nullptr;
+}
+
+// Copies and frees a string that libcurl has allocated.
+std::string TakeCurlText(char* text) {
+  if (text == nullptr) std::abort();  // only without memory
+  return std::unique_ptr<char, void (*)(void*)>(text, curl_free).get();
 }
 
 void Configure(CURL* curl, const HttpOptions& options) {
@@ -117,26 +123,26 @@ absl::StatusOr<HttpResponse> HttpClient::Send(const HttpRequest& request) {
   return response;
 }
 
-std::optional<HttpUrl> HttpUrl::Parse(std::string_view url) {
-  const std::string_view scheme = url.starts_with("http://") ? "http://" : "https://";
-  if (!url.starts_with(scheme)) return std::nullopt;
-  url.remove_prefix(scheme.size());
-  url = url.substr(0, url.find_first_of("?#"));
-  const std::string_view host = url.substr(0, url.find('/'));
-  if (host.empty() || PercentEncoded(host, ":[]") != host) return std::nullopt;
-  return HttpUrl{std::string(scheme), std::string(host), std::string(url.substr(host.size()))};
+std::optional<HttpUrl> HttpUrl::Parse(std::string_view text) {
+  const std::unique_ptr<CURLU, void (*)(CURLU*)> url(curl_url(), curl_url_cleanup);
+  if (curl_url_set(url.get(), CURLUPART_URL, std::string(text).c_str(), CURLU_PATH_AS_IS) != CURLUE_OK)
+    return std::nullopt;
+  const auto part = [&url](CURLUPart which) {
+    char* value = nullptr;
+    return curl_url_get(url.get(), which, &value, 0) == CURLUE_OK ? TakeCurlText(value) : "";
+  };
+  const std::string scheme = part(CURLUPART_SCHEME) + "://", host = part(CURLUPART_HOST), port = part(CURLUPART_PORT);
+  if (scheme != "http://" && scheme != "https://") return std::nullopt;
+  if (!(part(CURLUPART_USER) + part(CURLUPART_PASSWORD) + part(CURLUPART_ZONEID)).empty()) return std::nullopt;
+  // If the host is missing, as in "http:///bucket", libcurl takes the start of the path for it.
+  if (!text.starts_with(scheme) || text.substr(scheme.size()).starts_with('/')) return std::nullopt;
+  return HttpUrl{scheme, port.empty() ? host : host + ":" + port, host, part(CURLUPART_PATH)};
 }
 
 std::string PercentEncoded(std::string_view text, std::string_view kept) {
-  std::string encoded;
-  for (const char c : text) {
-    if (absl::ascii_isalnum(c) || c == '-' || c == '.' || c == '_' || c == '~' ||
-        kept.find(c) != std::string_view::npos) {
-      encoded += c;
-    } else {
-      encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
-  }
+  std::string encoded =
+      TakeCurlText(curl_easy_escape(nullptr, std::string(text).c_str(), static_cast<int>(text.size())));
+  for (const char c : kept) absl::StrReplaceAll({{PercentEncoded({&c, 1}), std::string(1, c)}}, &encoded);
   return encoded;
 }
 

@@ -58,11 +58,12 @@ class HttpClient {
 };
 
 struct HttpUrl {
-  std::string scheme;  // "https://" or "http://"
-  std::string host;    // with the port, if any
-  std::string path;    // without the query
+  std::string scheme;     // "https://" or "http://"
+  std::string host;       // with the port, if any
+  std::string host_name;  // without the port
+  std::string path;       // at least "/", and without the query
 
-  // Nothing for another scheme, and for a URL with a user name or without a host.
+  // Nothing for another scheme, and for a URL with a user name, with an IPv6 zone or without a host.
   static std::optional<HttpUrl> Parse(std::string_view url);
 };
 

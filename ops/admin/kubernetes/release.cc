@@ -6,14 +6,15 @@
 #include <algorithm>
 #include <memory>
 
-#include "bus/util/secret_text.h"
 #include "fmt/format.h"
-#include "fmt/ranges.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/server_names.h"
 #include "ops/admin/base/status_macros.h"
 #include "storage/base/file.h"
+#include "storage/base/hex.h"
+#include "storage/base/text_file.h"
+#include "storage/base/utf8.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::admin {
@@ -32,16 +33,6 @@ std::vector<std::string> NamesInPem(const std::string& pem) {
 }
 constexpr std::chrono::seconds kPodReplyTimeout{10};
 
-std::string WithoutFinalNewline(std::string text) {
-  if (text.ends_with('\n')) text.pop_back();
-  return text;
-}
-
-// Nodes also accept a password without the marks of its file, so those need no warning.
-std::string DescribeStoredPassword(const std::string& stored) {
-  return bus::DescribeStrayCharacters(bus::WithoutFileMarks(stored + "\n"));
-}
-
 // CLUSTER NODES grows with the cluster, so it is used only where CONFIG is not available.
 absl::StatusOr<std::string> AskHostName(Connection& connection) {
   ASSIGN_OR_RETURN(const Reply setting, connection.Try({"CONFIG", "GET", "cluster-announce-hostname"}));
@@ -55,20 +46,16 @@ absl::StatusOr<std::string> AskHostName(Connection& connection) {
 absl::StatusOr<std::string> GeneratePassword() {
   unsigned char bytes[32];
   if (RAND_bytes(bytes, sizeof(bytes)) != 1) return absl::InternalError("OpenSSL cannot generate a password");
-  return fmt::format("{:02x}", fmt::join(bytes, ""));
+  return storage::HexOf(bytes);
 }
 
 void WarnOfStrayCharacters(const Passwords& passwords, Output& output) {
-  if (const std::string cause = DescribeStoredPassword(passwords.current); !cause.empty()) {
-    output.Warn(fmt::format(
-        "Warning: the Secret's key 'password' {}. These are part of the password, so clients must send them. "
-        "To remove them, rotate the password, with the present value as 'previous-password'.",
-        cause));
+  const std::string warning = storage::StrayCharacterWarning("the Secret's key 'password'", passwords.current);
+  if (!warning.empty()) {
+    output.Warn("warning: " + warning +
+                ". To remove that, rotate the password, with the present value as 'previous-password'.");
   }
-  if (const std::string cause = DescribeStoredPassword(passwords.previous); !cause.empty()) {
-    output.Warn(
-        fmt::format("Warning: the Secret's key 'previous-password' {}. These are part of that password.", cause));
-  }
+  WarnOfStrayCharacters("the Secret's key 'previous-password'", passwords.previous, output);
 }
 
 absl::StatusOr<Release> Release::FromArguments(const Arguments& arguments) {
@@ -98,7 +85,7 @@ std::vector<std::string> Release::Pods() const {
 
 absl::StatusOr<std::string> Release::ReadFile(std::string_view name) const {
   absl::StatusOr<std::string> text =
-      storage::RealFileSystem()->ReadFile(storage::JoinPath(files, name), kMaxSecretBytes);
+      storage::ReadTextFile(storage::JoinPath(files, name), "mounted file", kMaxSecretBytes);
   if (absl::IsNotFound(text.status())) return std::string();
   return text;
 }
@@ -106,7 +93,7 @@ absl::StatusOr<std::string> Release::ReadFile(std::string_view name) const {
 absl::StatusOr<Passwords> Release::ReadPasswords() const {
   ASSIGN_OR_RETURN(const std::string current, ReadFile("secret/password"));
   ASSIGN_OR_RETURN(const std::string previous, ReadFile("secret/previous-password"));
-  return Passwords{WithoutFinalNewline(current), WithoutFinalNewline(previous)};
+  return Passwords{storage::ValueOfText(current), storage::ValueOfText(previous)};
 }
 
 absl::StatusOr<std::vector<std::string>> Release::AccessWords(bool verify) const {

@@ -6,7 +6,6 @@
 
 #include <memory>
 
-#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
@@ -29,13 +28,7 @@ struct PodSecrets {
   bool operator==(const PodSecrets&) const = default;
 };
 
-// If the Secret was made from a file saved on Windows, the password works both as stored and as typed.
-std::string PasswordRule(const std::string& password) {
-  std::string rule = " #" + Sha256().Add(password).Finish();
-  const std::string typed = bus::WithoutFileMarks(password);
-  if (!typed.empty() && typed != password) rule += " #" + Sha256().Add(typed).Finish();
-  return rule;
-}
+std::string PasswordRule(const std::string& password) { return " #" + Sha256().Add(password).Finish(); }
 
 bool HasRootCertificate(const std::string& pem) {
   const std::unique_ptr<BIO, decltype(&BIO_free)> input(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())),

@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/str_replace.h"
 #include "fmt/format.h"
+#include "ops/admin/base/command.h"
 #include "ops/admin/base/output.h"
-#include "ops/admin/base/reply.h"
 #include "ops/admin/base/status_macros.h"
-#include "storage/base/file.h"
+#include "storage/base/text_file.h"
+#include "storage/base/utf8.h"
 
 namespace skein::admin {
 namespace {
@@ -21,31 +21,6 @@ constexpr std::string_view kWhiteSpace = " \t\r\n\f\v";
 std::string_view Trimmed(std::string_view text) {
   text.remove_prefix(std::min(text.find_first_not_of(kWhiteSpace), text.size()));
   return text.substr(0, text.find_last_not_of(kWhiteSpace) + 1);
-}
-
-void AppendUtf8(uint32_t code, std::string* text) {
-  constexpr uint8_t kLeadBits[] = {0x00, 0xc0, 0xe0, 0xf0};
-  const int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  text->push_back(static_cast<char>(kLeadBits[more] | code >> (6 * more)));
-  for (int i = more - 1; i >= 0; --i) text->push_back(static_cast<char>(0x80 | (code >> (6 * i) & 0x3f)));
-}
-
-std::string FromUtf16(std::string_view bytes, bool big_endian) {
-  const auto unit = [&](size_t at) -> uint32_t {
-    if (at + 1 >= bytes.size()) return 0;
-    return static_cast<uint8_t>(bytes[at + (big_endian ? 0 : 1)]) << 8 |
-           static_cast<uint8_t>(bytes[at + (big_endian ? 1 : 0)]);
-  };
-  std::string text;
-  for (size_t at = 0; at + 1 < bytes.size(); at += 2) {
-    uint32_t code = unit(at);
-    if ((code & 0xfc00) == 0xd800 && (unit(at + 2) & 0xfc00) == 0xdc00) {
-      at += 2;
-      code = 0x10000 + ((code & 0x3ff) << 10 | (unit(at) & 0x3ff));
-    }
-    AppendUtf8(code, &text);
-  }
-  return text;
 }
 
 // A comment starts a line or follows white space, so that a secret may contain its characters.
@@ -76,22 +51,15 @@ std::string SectionName(std::string_view text) {
 }
 
 absl::StatusOr<AwsSections> ReadSections(const std::string& path) {
-  const absl::StatusOr<std::string> bytes = storage::RealFileSystem()->ReadFile(path, uint64_t{1} << 20);
-  if (absl::IsNotFound(bytes.status())) return AwsSections();
-  if (!bytes.ok()) return absl::FailedPreconditionError(bytes.status().message());
-  return ParseAwsFile(*bytes);
+  const absl::StatusOr<std::string> text = storage::ReadTextFile(path, "AWS file", size_t{1} << 20);
+  if (absl::IsNotFound(text.status())) return AwsSections();
+  if (!text.ok()) return absl::FailedPreconditionError(text.status().message());
+  absl::StatusOr<AwsSections> sections = ParseAwsFile(*text);
+  if (!sections.ok()) return absl::FailedPreconditionError(path + ": " + Message(sections.status()));
+  return sections;
 }
 
 }  // namespace
-
-std::string DecodedText(std::string_view bytes) {
-  // Without a byte-order mark, the first character of these files is ASCII.
-  const bool big_endian = bytes.starts_with("\xfe\xff") || bytes.starts_with('\0');
-  const bool little_endian = bytes.starts_with("\xff\xfe") || (bytes.size() >= 2 && bytes[1] == '\0');
-  const std::string text = big_endian || little_endian ? FromUtf16(bytes, big_endian) : std::string(bytes);
-  // Joined files have several marks. Text from a web page has no-break and zero-width spaces.
-  return absl::StrReplaceAll(text, {{"\xef\xbb\xbf", ""}, {"\xe2\x80\x8b", ""}, {"\xc2\xa0", " "}});
-}
 
 std::string AmazonEndpoint(std::string_view service, std::string_view region) {
   return fmt::format("https://{}.{}.amazonaws.com{}", service, region, region.starts_with("cn-") ? ".cn" : "");
@@ -108,13 +76,16 @@ std::string FirstSetting(std::initializer_list<std::string_view> values) {
   return "";
 }
 
-AwsSections ParseAwsFile(std::string_view bytes) {
-  const std::string text = DecodedText(bytes);
+absl::StatusOr<AwsSections> ParseAwsFile(std::string_view text) {
   AwsSections sections;
   std::string section, group;
-  size_t group_indent = 0;
-  for (const std::string_view raw : Split(text, "\r\n")) {
+  size_t group_indent = 0, number = 0;
+  for (const std::string_view raw : storage::SplitLines(text)) {
+    ++number;
     const std::string_view line = Trimmed(WithoutComment(raw));
+    if (const std::string found = storage::NameInvisibleCharacter(line); !found.empty()) {
+      return absl::InvalidArgumentError(fmt::format("line {} contains {}; type that line again", number, found));
+    }
     if (line.starts_with('[')) {
       section = SectionName(line.substr(1, line.find(']') - 1));
       group.clear();

@@ -21,10 +21,8 @@ using AwsProfile = std::map<std::string, std::string>;
 absl::StatusOr<AwsProfile> ReadAwsProfile(const Variables& variable);
 
 // The sections of such a file by name, such as "default" or "profile shop". Settings before the first are under "".
-std::map<std::string, AwsProfile> ParseAwsFile(std::string_view bytes);
-
-// The contents of a text file as UTF-8 without a byte-order mark. The file may be in UTF-16, as PowerShell writes it.
-std::string DecodedText(std::string_view bytes);
+// Returns InvalidArgument if a line has an invisible character outside its comment, because that would hide a setting.
+absl::StatusOr<std::map<std::string, AwsProfile>> ParseAwsFile(std::string_view text);
 
 // The address of a service of Amazon, such as "s3".
 std::string AmazonEndpoint(std::string_view service, std::string_view region);

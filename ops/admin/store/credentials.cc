@@ -9,14 +9,14 @@
 #include <algorithm>
 #include <optional>
 
-#include "bus/util/secret_text.h"
 #include "fmt/format.h"
 #include "ops/admin/base/command.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/http/client.h"
 #include "ops/admin/store/store_errors.h"
 #include "ops/admin/store/xml.h"
-#include "storage/base/file.h"
+#include "storage/base/text_file.h"
+#include "storage/base/utf8.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::admin {
@@ -27,9 +27,7 @@ constexpr int64_t kRenewalRetryMs = 10 * 1000;
 constexpr size_t kMaxTokenBytes = size_t{1} << 20;
 
 // Whether a token may go to this host without TLS: loopback, or the agent of ECS or EKS.
-bool IsLocalAgent(const std::string& authority) {
-  const std::string host =
-      authority.substr(0, authority.starts_with('[') ? authority.find(']') + 1 : authority.find(':'));
+bool IsLocalAgent(const std::string& host) {
   if (in_addr address{}; inet_pton(AF_INET, host.c_str(), &address) == 1 && host.starts_with("127.")) return true;
   return host == "localhost" || host == "[::1]" || host == "169.254.170.2" || host == "169.254.170.23" ||
          host == "[fd00:ec2::23]";
@@ -42,7 +40,7 @@ absl::StatusOr<CredentialSource> ContainerSource(const Variables& variable, cons
   }
   const std::string url = relative.empty() ? full : "http://169.254.170.2" + relative;
   const std::optional<HttpUrl> parts = HttpUrl::Parse(url);
-  if (!parts || (parts->scheme == "http://" && !IsLocalAgent(parts->host))) {
+  if (!parts || (parts->scheme == "http://" && !IsLocalAgent(parts->host_name))) {
     return absl::InvalidArgumentError(
         "AWS_CONTAINER_CREDENTIALS_FULL_URI must be an https:// URL, or an http:// URL of the loopback interface or "
         "the agent of ECS or EKS");
@@ -79,9 +77,9 @@ absl::StatusOr<Credentials> Temporary(Credentials keys, std::string_view expirat
 
 absl::StatusOr<std::string> ReadToken(const CredentialSource& source) {
   if (source.token_file.empty()) return source.token;
-  const absl::StatusOr<std::string> bytes = storage::RealFileSystem()->ReadFile(source.token_file, kMaxTokenBytes);
-  if (!bytes.ok()) return absl::FailedPreconditionError(bytes.status().message());
-  std::string token = FirstSetting({DecodedText(*bytes)});
+  const absl::StatusOr<std::string> text = storage::ReadTextFile(source.token_file, "token file", kMaxTokenBytes);
+  if (!text.ok()) return absl::FailedPreconditionError(text.status().message());
+  std::string token = FirstSetting({*text});
   if (token.empty()) return absl::FailedPreconditionError(source.token_file + " is empty");
   return token;
 }
@@ -164,8 +162,8 @@ absl::StatusOr<Credentials> CredentialCache::Fetch() const {
   ASSIGN_OR_RETURN(const HttpResponse response, http.Send(request));
   if (!response.ok()) {
     const absl::Status refusal = ServiceRefusal(response);
-    const std::string cause = bus::DescribeStrayCharacters(token);
-    return cause.empty() ? refusal : absl::Status(refusal.code(), Message(refusal) + ". The token " + cause);
+    const std::string cause = storage::StrayCharacterWarning("The token", token);
+    return cause.empty() ? refusal : absl::Status(refusal.code(), Message(refusal) + ". " + cause);
   }
   return web_identity ? ParseWebIdentityResponse(response.body) : ParseContainerResponse(response.body);
 }

@@ -14,7 +14,6 @@ namespace {
 absl::Status SetAddress(std::string endpoint, const std::string& style, S3Settings& settings) {
   const bool amazon = endpoint.empty();
   if (amazon) endpoint = AmazonEndpoint("s3", settings.region);
-  while (endpoint.ends_with('/')) endpoint.pop_back();
   const std::optional<HttpUrl> url = HttpUrl::Parse(endpoint);
   if (!url || PercentEncoded(endpoint, ":/[]") != endpoint) {
     return absl::InvalidArgumentError("AWS_ENDPOINT_URL must have the form https://HOST[:PORT] or http://HOST[:PORT]");
@@ -22,6 +21,7 @@ absl::Status SetAddress(std::string endpoint, const std::string& style, S3Settin
   settings.scheme = url->scheme;
   settings.host = url->host;
   settings.path = url->path;
+  while (settings.path.ends_with('/')) settings.path.pop_back();
   // A wildcard certificate does not cover a name with dots.
   const bool is_label = std::ranges::all_of(
       settings.bucket, [](char c) { return absl::ascii_islower(c) || absl::ascii_isdigit(c) || c == '-'; });

@@ -112,20 +112,35 @@ TEST(S3Redirection, KeepsTheKeyAndTls) {
 
 TEST(AwsFile, IsReadAsPeopleSaveIt) {
   const std::string plain = "[default]\nid = a\nkey = b#;/=\n";
-  std::string little = "\xff\xfe", big = "\xfe\xff";
-  for (const char c : plain) {
-    little += {c, '\0'};
-    big += {'\0', c};
-  }
   for (const std::string& text : std::vector<std::string>{
-           plain, "\xef\xbb\xbf" + plain, little, big, little.substr(2), big.substr(2),
+           plain, "\xef\xbb\xbf" + plain,
            "[default]\rid=a\rkey=b#;/=", " [ Default ] ; mine\n  ID: 'a'  # old\n  token =\n  key = \"b#;/=\"\t\n",
-           "[default]\nid\xc2\xa0= a\n# id = c\nkey = b#;/=\n",
+           "[default]\nid = a # caf\xe9\n# id\xc2\xa0= c\nkey = b#;/=\n",
            "[other]\ns3 =\n\xef\xbb\xbf[default]\n  id = a\n  key = b#;/=\n"}) {
-    EXPECT_EQ(ParseAwsFile(text)["default"], (Texts{{"id", "a"}, {"key", "b#;/="}})) << text;
+    EXPECT_EQ(ParseAwsFile(text).value()["default"], (Texts{{"id", "a"}, {"key", "b#;/="}})) << text;
   }
-  EXPECT_EQ(ParseAwsFile("[profile  \"a b\"]\nkey = 'c #d'")["profile a b"], (Texts{{"key", "c #d"}}));
-  EXPECT_EQ(DecodedText(std::string("\xff\xfe\xe9\x00\x3d\xd8\x11\xdd", 8)), "\u00e9\U0001f511");
+  EXPECT_EQ(ParseAwsFile("[profile  \"a b\"]\nkey = 'c #d'").value()["profile a b"], (Texts{{"key", "c #d"}}));
+}
+
+TEST(AwsFile, IsRefusedWithItsCause) {
+  const std::string path = testing::TempDir() + "/refused";
+  const auto refusal = [&](const std::string& bytes) {
+    std::ofstream(path) << bytes;
+    return std::string(SettingsOf("b", {{"AWS_CONFIG_FILE", path}}).status().message());
+  };
+  EXPECT_THAT(refusal(std::string("\xff\xfe[\0", 4)), testing::HasSubstr("save it as UTF-8"));
+  EXPECT_EQ(refusal("[default]\r\nendpoint_url\u00a0= https://store.invalid"),
+            path + ": line 2 contains an invisible character (U+00A0); type that line again");
+}
+
+TEST(HttpUrl, KeepsThePortAndThePath) {
+  const HttpUrl url = HttpUrl::Parse("https://[::1]:443/a/../b%2fc?d#e").value();
+  EXPECT_EQ(url.scheme + " " + url.host + " " + url.host_name + " " + url.path, "https:// [::1]:443 [::1] /a/../b%2fc");
+  for (const char* text : {"http:/a", "http://a:99999", "http://a:b", "http://a b", "http://[fe80::1%25lo]", ""}) {
+    EXPECT_FALSE(HttpUrl::Parse(text).has_value()) << text;
+  }
+  EXPECT_EQ(PercentEncoded(std::string("a-._~ +/%2F\xff\0", 13), "/"), "a-._~%20%2B/%252F%FF%00");
+  EXPECT_EQ(PercentEncoded({}), "");
 }
 
 // Choosing a source connects to nothing.

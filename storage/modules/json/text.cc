@@ -4,6 +4,7 @@
 #include <bit>
 #include <charconv>
 
+#include "absl/strings/str_cat.h"
 #include "storage/base/same_bytes.h"
 
 #if defined(__x86_64__)
@@ -231,7 +232,7 @@ void AppendEscaped(std::string_view bytes, std::string* out) {
     if (const size_t known = kShortEscaped.find(c); known != std::string_view::npos) {
       out->append({'\\', kShortEscapes[known]});
     } else {
-      out->append({'\\', 'u', '0', '0', c < 16 ? '0' : '1', "0123456789abcdef"[c % 16]});
+      absl::StrAppend(out, "\\u", absl::Hex(c, absl::kZeroPad4));
     }
     bytes.remove_prefix(plain + 1);
   }

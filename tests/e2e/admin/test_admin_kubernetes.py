@@ -44,22 +44,31 @@ def test_only_temporary_errors_are_retried(tmp_path: pathlib.Path, monkeypatch: 
 
 
 @pytest.mark.parametrize("key", ["password", "previous-password"])
-@pytest.mark.parametrize("stored, cause", [
-    (b"sesame", ""), (b"open sesame\n", ""), ("\ufeffsesame\u00e0\r\n".encode(), ""),
-    (b"sesame  \n", "ends with spaces"), (b"sesame\t\r\n", "ends with spaces or tabs"),
-    (b" sesame", "begins with spaces"), (b"sesame\n\n", "ends with blank lines"),
-    (b"sesame\r\n \r\n", "ends with blank lines"), (b"\nsesame\n", "has several lines"),
-    ("sesame\u00a0".encode(), "contains a no-break"), ("sesame\r\n".encode("utf-16"), "contains NUL bytes"),
-    (b"sesame\x1a", "contains control characters"),
+@pytest.mark.parametrize("stored, password, cause", [
+    (b"sesame", b"sesame", ""), (b"open sesame\n", b"open sesame", ""),
+    ("\ufeffsesame\u00e0\r\n".encode(), "sesame\u00e0".encode(), ""),
+    (b"sesame  \n", b"sesame  ", "a leading or trailing space"), (b"sesame\t\r\n", b"sesame\t", "a tab"),
+    (b"sesame\n\n", b"sesame\n", "a line break"), (b"sesame\r\n \r\n", b"sesame\r\n ", "a leading or trailing space"),
+    (b"sesame\xc2\xa0", b"sesame\xc2\xa0", "an invisible character (U+00A0)"),
+    (b"sesame\xe9", b"sesame\xe9", "a byte that is not UTF-8"),
 ])
 def test_stray_characters_stay_in_the_password_with_a_warning(tmp_path: pathlib.Path, key: str, stored: bytes,
-                                                              cause: str) -> None:
+                                                              password: bytes, cause: str) -> None:
     (tmp_path / "secret").mkdir()
     (tmp_path / "secret" / "password").write_text("other")
     (tmp_path / "secret" / key).write_bytes(stored)
     said = admin("kubernetes", "secrets", "--files", tmp_path, "--folder", tmp_path)
-    assert ("'%s' %s" % (key, cause) in said and "sesame" not in said) if cause else said == ""
-    assert hashlib.sha256(stored.removesuffix(b"\n")).hexdigest() in (tmp_path / "users.acl").read_text()
+    assert ("'%s' contains %s" % (key, cause) in said and "sesame" not in said) if cause else said == ""
+    passwords = [password] if key == "password" else [b"other", password]
+    rules = " ".join("#" + hashlib.sha256(one).hexdigest() for one in passwords)
+    assert "user default on %s ~*" % rules in (tmp_path / "users.acl").read_text()
+
+
+def test_a_password_in_utf_16_is_refused(tmp_path: pathlib.Path) -> None:
+    (tmp_path / "secret").mkdir()
+    (tmp_path / "secret" / "password").write_text("sesame\n", encoding="utf-16")
+    said = admin("kubernetes", "secrets", "--files", tmp_path, "--folder", tmp_path, code=2)
+    assert "secret/password" in said and "save it as UTF-8" in said
 
 
 def test_a_chain_replaces_a_missing_ca_only_if_it_has_its_root(tmp_path: pathlib.Path) -> None:

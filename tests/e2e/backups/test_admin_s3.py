@@ -170,7 +170,7 @@ def test_credentials_and_certificates(make_node: Factory, minio: Minio, bucket: 
     assert "SignatureDoesNotMatch" in said and "retrying" not in said and "mistyped" not in said
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "pasted\u00a0")
     said = admin("backup", at(node), url, code=1)
-    assert "secret access key contains a no-break space" in said and "pasted" not in said
+    assert "secret access key contains an invisible character (U+00A0)" in said and "pasted" not in said
     for name in object_store.KEYS:
         monkeypatch.delenv(name)
     assert "no S3 credentials" in admin("backup", at(node), url, code=2)

@@ -22,9 +22,10 @@ pytestmark = skein_only
 def test_a_password_file_from_windows(make_node: Factory, text: str) -> None:
     node = empty_target(make_node)
     words = ["config", at(node), "set", "requirepass", "-x"]
-    wide = subprocess.run([harness.admin_binary(), *words], input=text.encode("utf-16"), capture_output=True,
-                          check=False)
-    assert wide.returncode == 2 and b"UTF-16" in wide.stderr
+    for password in (text, "\u043f\u0430\u0440\u043e\u043b\u044c"):  # The second has no zero byte in UTF-16.
+        wide = subprocess.run([harness.admin_binary(), *words], input=password.encode("utf-16"), capture_output=True,
+                              check=False)
+        assert wide.returncode == 2 and b"UTF-16" in wide.stderr
     admin(*words, answer=text)
     assert node.call("AUTH", "secret") == b"OK"
     admin("config", at(node), "get", "maxmemory", password=text.rstrip("\n"))

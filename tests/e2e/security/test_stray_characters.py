@@ -13,12 +13,13 @@ from support.logins import accepts
 
 pytestmark = skein_only
 Factory = Callable[..., harness.Node]
-NO_BREAK = "a no-break space (U+00A0)"
+NO_BREAK = "an invisible character (U+00A0)"
+SPACE = "a leading or trailing space"
 # A file, the password that it sets, and the cause in the warning.
 FILES = [("sesame\n", "sesame", ""), ("\ufeffsesame\r\n", "sesame", ""),
-         ("sesame\n\n", "sesame\n", "blank lines"), ("sesame\r\n\r\n", "sesame\r\n", "blank lines"),
-         ("sesame \n", "sesame ", "ends with spaces"), (" sesame\n", " sesame", "begins with spaces"),
-         ("sesame\u00a0\n", "sesame\u00a0", NO_BREAK), ("sesame\u200b\n", "sesame\u200b", "zero-width")]
+         ("sesame\n\n", "sesame\n", "a line break"), ("sesame\r\n\r\n", "sesame\r\n", "a line break"),
+         ("sesame \n", "sesame ", SPACE), (" sesame\n", " sesame", SPACE),
+         ("sesame\u00a0\n", "sesame\u00a0", NO_BREAK), ("sesame\u200b\n", "sesame\u200b", "U+200B")]
 
 
 def check_config(folder: pathlib.Path, text: str, *flags: Any) -> tuple[int, str]:
@@ -46,9 +47,32 @@ def test_a_failed_login_names_them(make_node: Factory) -> None:
     node = make_node(cluster_enabled="no").start()
     node.call("CONFIG", "SET", "requirepass", "sesame")
     admin("config", at(node), "get", "hz", password="\ufeffsesame\r")
-    for password, cause in (("sesame ", "ends with spaces"), ("sesame\u00a0", NO_BREAK)):
+    for password, cause in (("sesame ", SPACE), ("sesame\u00a0", NO_BREAK)):
         said = admin("config", at(node), "get", "hz", password=password, code=1)
         assert "WRONGPASS" in said and cause in said and "sesame" not in said
+
+
+def test_a_login_tries_one_spelling(make_node: Factory) -> None:
+    node = make_node(cluster_enabled="no").start()
+    node.call("ACL", "SETUSER", "plain", "on", ">sesame", "+@all")
+    node.call("ACL", "SETUSER", "marked", "on", ">sesame\r", "+@all")
+    # The variable is read like a file, at the first attempt. The option is sent as it is.
+    admin("config", at(node), "get", "hz", "--user=plain", password="sesame\r\n")
+    admin("config", at(node), "get", "hz", "--user=marked", "--pass=sesame\r")
+    assert node.call("ACL", "LOG") == []
+    assert "a line break (U+000D)" in admin("config", at(node), "get", "hz", "--user=plain", "--pass=sesame\r", code=1)
+
+
+def test_latin_1_keeps_its_bytes(make_node: Factory) -> None:
+    node = make_node(cluster_enabled="no")
+    file, lines = node.folder / "skein.conf", b"# caf\xe9\nmasterauth sesam\xe9\n"
+    file.write_bytes(lines)
+    words = node.command()
+    node.command = lambda: [words[0], str(file), *words[1:]]
+    node.start()
+    assert node.call("CONFIG", "GET", "masterauth")[1] == b"sesam\xe9"
+    assert "masterauth contains a byte that is not UTF-8" in node.log_text()
+    assert node.call("CONFIG", "REWRITE") == b"OK" and file.read_bytes().startswith(lines)
 
 
 def test_the_node_warns_of_them_in_directives_and_the_secret_file(make_node: Factory, tmp_path: pathlib.Path) -> None:
@@ -57,7 +81,7 @@ def test_the_node_warns_of_them_in_directives_and_the_secret_file(make_node: Fac
     assert code == 0 and "part of it" not in said
     (tmp_path / "secret").write_text("open-sesame-0123456789\u00a0\n", encoding="utf-8")
     for text, subject in (("requirepass sesame\u00a0", "requirepass contains " + NO_BREAK),
-                          ('masterauth "sesame "', "masterauth ends with spaces"),
+                          ('masterauth "sesame "', "masterauth contains " + SPACE),
                           ("user app on >sesame\u00a0 ~*", "a password contains " + NO_BREAK),
                           ("cluster-secret-file secret", "cluster-secret-file contains " + NO_BREAK)):
         code, said = check_config(tmp_path, text)
@@ -65,7 +89,7 @@ def test_the_node_warns_of_them_in_directives_and_the_secret_file(make_node: Fac
 
     node = make_node(cluster_enabled="no").start()
     node.call("CONFIG", "SET", "requirepass", "sesame\n")  # as redis-cli -x sends it
-    assert "requirepass ends with blank lines or a line break" in node.log_text() and "sesame" not in node.log_text()
+    assert "requirepass contains a line break" in node.log_text() and "sesame" not in node.log_text()
 
 
 @pytest.mark.parametrize("line", ["requirepass\u00a0sesame", "maxmemory 1gb\u00a0", "\u00a0",
@@ -93,5 +117,5 @@ def test_an_acl_file_names_a_no_break_space(make_node: Factory, tmp_path: pathli
     file.write_text("user app on >sesame\u00a0\nuser other on ~a\u00a0+get\n", encoding="utf-8")
     assert node.call("ACL", "LOAD") == b"OK" and accepts(node, "app", "sesame\u00a0")
     log = node.log_text()
-    assert "users.acl:1: a password contains " + NO_BREAK in log and "users.acl:2: The line contains " + NO_BREAK in log
-    assert "sesame" not in log
+    assert "users.acl:1: a password contains " + NO_BREAK in log and "sesame" not in log
+    assert "users.acl:2: a name or rule contains " + NO_BREAK in log
