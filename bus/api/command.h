@@ -138,7 +138,7 @@ struct HandOverCommand {
 };
 
 // What a member says of itself (the console). The reply's text is a proto::NodeStatus, serialized; an error if the
-// member cannot be asked or does not answer in time, as one of an older version never does.
+// member cannot be asked or does not answer in time.
 struct InquireCommand {
   std::string id;
   bool details = false;

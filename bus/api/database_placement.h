@@ -20,7 +20,6 @@ struct DatabasePlacement {
     kAgreed = 1,  // The member whose record says this has closed the database, and has no keys in it.
     kNodeFailed = 2,
     kSlotOpen = 3,
-    kOlderNode = 4,
     kOutOfRange = 5,
     kHasKeys = 6,
     kDone = 15,

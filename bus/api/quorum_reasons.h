@@ -18,9 +18,6 @@ inline constexpr const char* kStopped[] = {kTooFewReplicas, kNoMajority, kLostCo
 // Why a replica cannot be elected. Other nodes cannot see that it has restarted with a different directory.
 inline constexpr char kNotACopy[] = "its data is not an in-sync copy";
 
-// Follows the name of a node that keeps the mode from starting.
-inline constexpr char kOldRelease[] = " must be upgraded or forgotten";
-
 }  // namespace skein::bus::reasons
 
 #endif  // SKEIN_BUS_API_QUORUM_REASONS_H_

@@ -68,7 +68,7 @@ inline GroupStage ToGroupStage(uint32_t number) {
 }
 inline bool IsJoining(GroupStage stage) { return stage == GroupStage::kForming || stage == GroupStage::kFilling; }
 
-// What a node's heartbeats say about it as a replica. Releases before 0.4.0 say nothing, and have the defaults.
+// What a node's heartbeats say about it as a replica.
 struct ReplicaTraits {
   static constexpr uint32_t kDefaultPriority = 100;
 

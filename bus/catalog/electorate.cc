@@ -62,7 +62,7 @@ std::string Electorate::Obstacle() const {
   for (const auto& [id, peer] : peers_->all()) {
     if (peer.off() || (peer.heard && peer.reachable)) continue;
     return absl::StrCat("every node must agree", DescribeAbstention(), ", and ", peer.name(),
-                        " does not answer; start or upgrade it, or CLUSTER FORGET it if it is gone for good");
+                        " does not answer; start it, or CLUSTER FORGET it if it is gone for good");
   }
   return "";
 }

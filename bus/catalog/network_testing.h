@@ -24,8 +24,6 @@ class MemoryNetwork {
     MemoryHost host;
     std::optional<Protocol> protocol;
     bool frozen = false;
-    // The member ignores messages that release 0.4.0 does not know. Other members learn of this flag when they start.
-    bool old_release = false;
     std::multimap<int64_t, std::pair<int, std::string>> inbox;  // senders and messages, by their time of arrival
     int64_t tick_ms = 0;
   };
@@ -52,7 +50,6 @@ class MemoryNetwork {
     Topology topology = TopologyOf(ids);
     for (int i = 0; i < size(); ++i) {
       topology.nodes[i].slot_count = 1;
-      if (at((n + i) % size()).old_release) topology.nodes[i].capabilities = Capabilities::Of("skein 4");
     }
     Saved saved = at(n).host.Load();
     at(n).host.entries = saved.state.entries;
@@ -87,10 +84,6 @@ class MemoryNetwork {
     ++messages;
     bytes += text.size();
     if (drops && drops(from, to)) return;
-    if (proto::CatalogMessage message; at(to).old_release && message.ParseFromString(text)) {
-      if (message.body_case() > proto::CatalogMessage::kChunk) message.clear_body();
-      text = message.SerializeAsString();
-    }
     for (uint64_t copies = unreliable && random.Below(10) == 0 ? random.Below(3) : 1; copies != 0; --copies) {
       const uint64_t delay = unreliable ? random.Below(random.Below(20) == 0 ? 4000 : 20) : 0;
       at(to).inbox.emplace(at(from).host.NowMs() + 1 + latency_ms + static_cast<int64_t>(delay), std::pair(from, text));

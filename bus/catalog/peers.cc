@@ -62,8 +62,6 @@ void Peers::SetTopology(const Topology& topology) {
     peer.failing = node.pfail || node.fail;
     peer.forgot_us = node.forgot_us;
     peer.owner = node.slot_count != 0;
-    peer.capable = node.capabilities.Has(Capability::kSharedState);
-    peer.takes_turns = node.capabilities.Has(Capability::kCatalogTurns);
   }
   if (listed != peers_.size()) std::erase_if(peers_, [this](const auto& p) { return p.second.listed_in != revision_; });
 }
@@ -89,7 +87,7 @@ const Peer* Peers::TakeStatus(const std::string& from, const proto::CatalogStatu
   peer.version = version;
   peer.contents = {status.users(), status.libraries()};
   highest_promise_ = std::max(highest_promise_, promised);
-  if (!status.has_reviewed()) peer.missed = peer.missed_next = {};  // it is off, or of release 0.4.0
+  if (!status.has_reviewed()) peer.missed = peer.missed_next = {};  // it is off
   if (Ballot::Of(status.reviewed()) == peer.missed) peer.missed = std::exchange(peer.missed_next, {});
   ScheduleProbe(&peer);
   return &peer;

@@ -28,9 +28,7 @@ struct Peer {
   bool reachable = false, leaving = false;
   bool failing = false;  // it is suspected or has failed
   bool forgot_us = false;
-  bool owner = false;       // the peer owns slots
-  bool capable = true;      // its release knows cluster-shared-state
-  bool takes_turns = true;  // it has Capability::kCatalogTurns
+  bool owner = false;  // the peer owns slots
 
   // Its latest CatalogStatus.
   bool heard = false, durable = false;

@@ -173,11 +173,12 @@ void Proposer::Propose(bool every_member) {
 void Proposer::SendUpdate(proto::CatalogUpdate update, std::optional<proto::CatalogCompactUpdate> compact) {
   proto::CatalogMessage message;
   message.set_wants_status(true);
-  if (update.ByteSizeLong() <= kMaxPartBytes) *message.mutable_update() = std::move(update);
-  if (!compact.has_value() || compact->ByteSizeLong() > kMaxPartBytes) return peers_->SendToAll(message);
-  peers_->SendToAll(message, [](const std::string&, const Peer& peer) { return !peer.takes_turns; });
-  *message.mutable_compact_update() = *std::move(compact);
-  peers_->SendToAll(message, [](const std::string&, const Peer& peer) { return peer.takes_turns; });
+  if (compact.has_value() && compact->ByteSizeLong() <= kMaxPartBytes) {
+    *message.mutable_compact_update() = *std::move(compact);
+  } else if (update.ByteSizeLong() <= kMaxPartBytes) {
+    *message.mutable_update() = std::move(update);
+  }
+  peers_->SendToAll(message);
 }
 
 absl::StatusOr<Changes> Proposer::Evaluate(const Request& request) const {

@@ -144,7 +144,7 @@ Stage Protocol::stage() const {
   if (!acceptor_.state().empty()) return Stage::kActive;
   if (CountHolders() != 0) return Distrusts(/*certainly=*/true) ? Stage::kBlocked : Stage::kJoining;
   if (AwaitsLostState()) {
-    const auto may_have_it = [](const auto& member) { return member.second.capable && !member.second.heard; };
+    const auto may_have_it = [](const auto& member) { return !member.second.heard; };
     return std::ranges::any_of(peers_.all(), may_have_it) ? Stage::kJoining : Stage::kBlocked;
   }
   return peers_.Difference().empty() ? Stage::kStarting : Stage::kBlocked;
@@ -178,7 +178,7 @@ bool Protocol::Informed() const {
     if (!state.empty() && peer.failing) continue;
     if (!state.empty() && peer.version > state.version) return false;
     owners += peer.owner ? 1 : 0;
-    heard += peer.owner && (peer.heard || !peer.capable) ? 1 : 0;
+    heard += peer.owner && peer.heard ? 1 : 0;
   }
   // One of two owners would otherwise rely on nothing but its own saved state.
   return state.empty() ? 2 * heard >= owners : 2 * heard > owners || owners == 0;

@@ -136,7 +136,6 @@ TEST(CatalogTurnsTest, RequestsSucceedWheneverTheCoordinatorFails) {
       {"cannot receive", [](QuietCatalog& cluster) { cluster.drops = [](int, int to) { return to == 0; }; }},
       {"full disk", [](QuietCatalog& cluster) { cluster.at(0).host.disk_full = true; }},
       {"restarted", [](QuietCatalog& cluster) { cluster.Restart(0); }},
-      {"rolled back", [](QuietCatalog& cluster) { cluster.at(0).old_release = true; }},
   };
   for (const auto& [name, fault] : faults) {
     for (const int64_t after_ms : {0, 10, 20, 30}) {
@@ -184,17 +183,6 @@ TEST(CatalogTurnsTest, ARequestSucceedsIfNoCoordinatorAnswersInTime) {
   for (int n = 0; n < 10; ++n) cluster.at(n).frozen = true;
   cluster.Put(20, "user");
   EXPECT_TRUE(cluster.AwaitReplies(7000));
-}
-
-TEST(CatalogTurnsTest, AMemberOfAnEarlierReleaseGetsOnlyMessagesThatItKnows) {
-  QuietCatalog cluster(12);
-  cluster.at(0).old_release = true;
-  for (int n = 0; n < 12; ++n) cluster.Restart(n);
-  cluster.Run(500);
-  cluster.PutOnAllFrom(1);
-  ASSERT_TRUE(cluster.AwaitReplies(200));
-  EXPECT_EQ(cluster.fewest_copies, 12);
-  EXPECT_TRUE(cluster.at(0).host.late.empty());
 }
 
 // Node 2 has a ticket and the version of node 1's round, but learns only after a later change that it was chosen.

@@ -93,7 +93,7 @@ void Turns::ChooseCoordinator() {
   coordinator_ = peers_->own_id();
   for (const auto& [id, peer] : peers_->all()) {
     if (id > coordinator_) return;
-    if (peer.reachable && peer.takes_turns && !peer.off() && !avoided_until_ms_.contains(id)) coordinator_ = id;
+    if (peer.reachable && !peer.off() && !avoided_until_ms_.contains(id)) coordinator_ = id;
   }
 }
 

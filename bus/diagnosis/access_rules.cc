@@ -39,10 +39,6 @@ std::string WhyWeaker(const proto::NodeStatus& target, const proto::NodeStatus& 
   if (source.shared_state().active() && target.has_shared_state() && !target.shared_state().active()) {
     return "it has not received the shared users yet";
   }
-  if (!target.has_access() || !source.has_access()) {
-    const bool reports_password = target.has_access() || target.has_slots_assigned();
-    return reports_password && source.requires_password() && !target.requires_password() ? "it needs no password" : "";
-  }
   const proto::AccessRules &own = target.access(), &other = source.access();
   if (own.data_users() == other.data_users() || IsOpenToAll(other)) return "";
   std::map<std::string, const UserRules*> known;

@@ -10,7 +10,7 @@ namespace skein::bus {
 
 // Why `target` must not get the data of `source` automatically, as a clause about the target. Empty if every login that
 // reaches data on the target has the same or unrestricted permissions on the source. Rules that cannot be compared
-// count as weaker. Of release 0.3.0 it is only known whether it requires a password, and of earlier ones nothing.
+// count as weaker.
 std::string WhyWeaker(const proto::NodeStatus& target, const proto::NodeStatus& source);
 
 }  // namespace skein::bus

@@ -60,16 +60,5 @@ TEST(AccessRules, UnlistedUsersMustBeEqual) {
   EXPECT_NE(WhyWeaker(target, source), "");
 }
 
-TEST(AccessRules, OfThePreviousReleaseOnlyThePasswordIsKnown) {
-  auto source = WithLogins({{"default", {1}}});
-  source.set_requires_password(true);
-  proto::NodeStatus previous;
-  previous.set_slots_assigned(1);
-  EXPECT_EQ(WhyWeaker(previous, source), "it needs no password");
-  previous.set_requires_password(true);
-  EXPECT_EQ(WhyWeaker(previous, source), "");
-  EXPECT_EQ(WhyWeaker(WithLogins({{"default"}}), previous), "it needs no password");
-}
-
 }  // namespace
 }  // namespace skein::bus

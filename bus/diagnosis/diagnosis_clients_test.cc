@@ -64,8 +64,6 @@ TEST_F(Diagnosis, AnExpectedArchiveMustBeReportedInTime) {
   EXPECT_EQ(Codes(), Lines{});
   accounts_[1].set_uptime_ms(61'000);
   EXPECT_EQ(Codes(), Lines{"archive-behind"});
-  accounts_[2].clear_backups();
-  EXPECT_EQ(Codes(), Lines{}) << "the follower may report to an older release";
 }
 
 TEST_F(Diagnosis, CommandsHaveTheUserAndTheTlsFilesOfTheAskedNode) {

@@ -59,7 +59,7 @@ bool HasBetterCopy(const Cluster& cluster, NodeIndex a, NodeIndex b) {
     };
     return rank(a, *surplus) > rank(b, *SurplusOf(cluster, b, a));
   }
-  // Offsets say nothing about unrelated logs, but they are all that an older version reports.
+  // Offsets say nothing about unrelated logs, but they are all that is known of a node that reports no history.
   const bool unrelated = ReportsHistory(cluster, a) && ReportsHistory(cluster, b);
   // Gossip shows 0 until it has brought the offset of a restarted node.
   const auto unknown = [&](NodeIndex node) { return cluster[node].offset == 0 && KeysOf(cluster, node) != 0; };

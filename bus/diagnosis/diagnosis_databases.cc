@@ -80,22 +80,18 @@ void CheckPlacementChange(const Cluster& cluster, const DatabasePlacement& chang
 }
 
 void CheckWholeDatabaseSupport(const Cluster& cluster, uint32_t highest, Findings* out) {
-  const auto report = [&](const Nodes& nodes, const char* reason, const std::string& fix) {
-    if (nodes.empty()) return;
-    out->push_back({kRisk, "whole-database-unsupported",
-                    absl::StrCat(cluster.Names(nodes), " cannot store or serve whole database ", highest, reason),
-                    fix});
-  };
-  const auto is_older = [&](NodeIndex node) { return !cluster[node].capabilities.Has(Capability::kWholeDatabases); };
   const auto has_too_few = [&](NodeIndex node) {
     const uint32_t count = cluster.account(node) == nullptr ? 0 : cluster.account(node)->databases().count();
     return count != 0 && count <= highest;
   };
-  const Nodes storing = Where(cluster.members(), [&](NodeIndex node) { return !cluster[node].witness; });
-  report(Where(storing, is_older), ", which needs release 0.5.0 or later", "Upgrade those nodes.");
-  report(Where(storing, has_too_few), ", because the directive databases is too low",
-         absl::StrCat("Set databases to at least ", highest + 1,
-                      " in their configuration files, and restart them one at a time."));
+  const Nodes nodes =
+      Where(cluster.members(), [&](NodeIndex node) { return !cluster[node].witness && has_too_few(node); });
+  if (nodes.empty()) return;
+  out->push_back({kRisk, "whole-database-unsupported",
+                  absl::StrCat(cluster.Names(nodes), " cannot store or serve whole database ", highest,
+                               ", because the directive databases is too low"),
+                  absl::StrCat("Set databases to at least ", highest + 1,
+                               " in their configuration files, and restart them one at a time.")});
 }
 
 }  // namespace

@@ -20,14 +20,6 @@ TEST_F(Diagnosis, AWholeDatabaseIsComparedWithTheLowerMemoryLimit) {
   EXPECT_EQ(First().commands, Lines{On(4, "CONFIG SET maxmemory NEW_LIMIT")});
 }
 
-TEST_F(Diagnosis, AnOlderMemberIsARiskBesideAWholeDatabase) {
-  Make(3, 6);
-  topology_.nodes[5].capabilities = Capabilities::Of("skein 4");
-  EXPECT_EQ(Codes(), Lines{});
-  topology_.databases.Merge(DatabasePlacement{.database = 2, .change = 1, .whole = true});
-  EXPECT_EQ(Codes(), Lines{"whole-database-unsupported"});
-}
-
 TEST_F(Diagnosis, UnreachableKeysCountOnlyOnANodeThatKnowsThePlacement) {
   Make(3, 6);
   topology_.databases.Merge(DatabasePlacement{.database = 2, .change = 1, .whole = true});

@@ -19,7 +19,7 @@ namespace {
 constexpr size_t kMostNamed = 5;
 constexpr size_t kLongestValue = 100;
 
-// Those that can hold data, and run a release that reports what is compared here.
+// Those that can hold data, and have reported what is compared here.
 Nodes Comparable(const Cluster& cluster, const Nodes& nodes) {
   return Where(nodes, [&](NodeIndex node) {
     return !cluster[node].witness && cluster.account(node) != nullptr && cluster.account(node)->has_access();

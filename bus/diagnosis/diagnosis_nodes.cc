@@ -49,11 +49,7 @@ void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings*
     groups.push_back(absl::StrCat(value, " on ", cluster.Names(nodes)));
     if (value == common) continue;
     for (const NodeIndex node : nodes) {
-      if (common == "quorum-memory" && !cluster[node].capabilities.Has(Capability::kMemoryCopies)) {
-        absl::StrAppend(&fix, " Upgrade ", cluster.Name(node), " first.");
-      } else {
-        commands.push_back(cluster.Command(node, absl::StrCat("CONFIG SET ", shared.name, " ", common)));
-      }
+      commands.push_back(cluster.Command(node, absl::StrCat("CONFIG SET ", shared.name, " ", common)));
     }
   }
   out->push_back({kRisk, "unequal-setting", absl::StrCat(shared.name, " differs: ", absl::StrJoin(groups, "; ")),
@@ -420,7 +416,7 @@ void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
     out->push_back({kNote,
                     "no-status",
                     "No status from " + cluster.Names(silent),
-                    "Check whether the node is stopped, busy or running an older version.",
+                    "Check whether the node is stopped or busy.",
                     {cluster.Command(silent[0], "INFO server")}});
   }
   if (versions.size() > 1) {

@@ -48,8 +48,7 @@ void AssignSlots(const Cluster& cluster, NodeIndex on, const std::vector<SlotRan
   std::string words = "CLUSTER ADDSLOTSRANGE";
   for (const SlotRange& range : slots) absl::StrAppend(&words, " ", range.first, " ", range.last);
   finding->commands.push_back(cluster.Command(on, words));
-  // The former owner's claim must not win if it returns. ADDSLOTS raises the epoch only with a majority, and not in
-  // 0.3.0.
+  // The former owner's claim must not win if it returns. ADDSLOTS raises the epoch only with a majority.
   if (cluster.topology().unsharded || !cluster.topology().quorum.groups.empty()) return;
   if (cluster.Setting(on, "write-commit").starts_with("quorum")) return;
   finding->commands.push_back(cluster.Command(on, "CLUSTER BUMPEPOCH"));

@@ -323,20 +323,13 @@ void CheckMode(const Cluster& cluster, Findings* out) {
                      : "write-commit quorum is not in force for every shard: " + quorum.waiting_for,
                   "Set it on every node and in every configuration file, and let migrations end. To switch it off "
                   "instead, set another level on every node."};
-  // An older release refuses the setting.
-  if (!absl::StrContains(quorum.waiting_for, reasons::kOldRelease)) {
-    const bool in_memory = CommitsInMemory(cluster);
-    for (const NodeIndex node : without) {
-      if (in_memory && !cluster[node].capabilities.Has(Capability::kMemoryCopies)) {
-        absl::StrAppend(&finding.fix, " Upgrade ", cluster.Name(node), " first.");
-        continue;
-      }
-      if (!in_memory && cluster.Setting(node, "appendonly") == "no") {
-        finding.commands.push_back(cluster.Command(node, "CONFIG SET appendonly yes"));
-      }
-      finding.commands.push_back(cluster.Command(
-          node, in_memory ? "CONFIG SET write-commit quorum-memory" : "CONFIG SET write-commit quorum"));
+  const bool in_memory = CommitsInMemory(cluster);
+  for (const NodeIndex node : without) {
+    if (!in_memory && cluster.Setting(node, "appendonly") == "no") {
+      finding.commands.push_back(cluster.Command(node, "CONFIG SET appendonly yes"));
     }
+    finding.commands.push_back(
+        cluster.Command(node, in_memory ? "CONFIG SET write-commit quorum-memory" : "CONFIG SET write-commit quorum"));
   }
   out->push_back(std::move(finding));
 }

@@ -366,8 +366,6 @@ TEST_F(Diagnosis, CompletesTheSwitchOfMode) {
   EXPECT_EQ(First().commands, (Lines{On(1, "CONFIG SET appendonly yes"), On(1, "CONFIG SET write-commit quorum"),
                                      On(2, "CONFIG SET appendonly yes"), On(2, "CONFIG SET write-commit quorum")}));
   EXPECT_EQ(All().at(1).commands.at(0), On(1, "CONFIG SET appendonly yes"));
-  topology_.quorum.waiting_for = "node n1 must be upgraded or forgotten";
-  EXPECT_EQ(First().commands, Lines{});
   topology_.quorum.state = QuorumState::kStopping;
   EXPECT_EQ(First().code, "quorum-stopping");
 }
@@ -415,7 +413,7 @@ TEST_F(Diagnosis, ComparesEveryStorageShard) {
   ExpectAdvice("h:7002 loses 20 bytes");
 }
 
-TEST_F(Diagnosis, ComparesUnrelatedLogsByKeysAndOlderVersionsByOffset) {
+TEST_F(Diagnosis, ComparesUnrelatedLogsByKeysAndThoseWithoutHistoryByOffset) {
   Make(1, 3);
   Lose({0});
   AddLog(1, {{1, 50}});

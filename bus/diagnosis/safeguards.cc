@@ -34,7 +34,7 @@ class FreshnessSurvey {
 BackupState BackupStateOf(std::span<const proto::NodeStatus* const> statuses, int64_t unix_ms) {
   const int64_t now = unix_ms / 1000;
   FreshnessSurvey backup(now), archive(now);
-  bool has_keys = false, has_older_release = false;
+  bool has_keys = false;
   for (const proto::NodeStatus* status : statuses) {
     if (status == nullptr) continue;
     const proto::NodeStatus::Backups& own = status->backups();
@@ -42,12 +42,9 @@ BackupState BackupStateOf(std::span<const proto::NodeStatus* const> statuses, in
     backup.Add(own.last_backup_time(), started, own.max_age());
     archive.Add(own.last_archived_time(), started, own.max_lag());
     has_keys |= status->keys() != 0;
-    has_older_release |= !status->has_backups();
   }
   BackupState state{backup.Result(kCustomaryBackupAge), archive.Result(kCustomaryArchiveLag)};
-  // A node of an older release does not pass on what skein-admin has reported to it.
-  state.backup.overdue &= has_keys && !has_older_release;
-  state.archive.overdue &= !has_older_release;
+  state.backup.overdue &= has_keys;
   return state;
 }
 

@@ -221,7 +221,6 @@ std::string_view FailoversWaitFor(const Topology& topology, IsWorking is_working
     const TopologyNode& node = topology.nodes[i];
     if (node.fail && node.slot_count == 0) continue;  // the cluster may have made up for it
     if (!node.reachable()) return "all nodes to be reachable";
-    if (!node.capabilities.Has(Capability::kHosts)) return "all nodes to run version 0.4.0 or later";
     if (node.loading) return "all replicas to synchronize";
     if (node.leaving) return "drained nodes to be removed";
     if (IsJoining(node.stage)) return "new shards to get their slots";

@@ -65,14 +65,12 @@ void DiskFailover::OfferToBestReplica() {
   Note(EventKind::kRole, absl::StrCat("cannot write to its disk, and asks ", Name(*best), " to take over"));
 }
 
-// Under write-commit quorum an election loses nothing. Otherwise it is only for replicas of releases before 0.4.0,
-// which do not report their disks and cannot take over without the primary's vote.
+// Only under write-commit quorum does an election lose nothing.
 bool DiskFailover::MayElectWorkingReplica() const {
   const quorum::ConfigurationPtr configuration = groups_.Newest(self()->record().shard_id);
+  if (configuration == nullptr || configuration->ended) return false;
   return std::ranges::any_of(table_.all(), [&](const auto& node) {
-    if (!IsCandidate(*node)) return false;
-    if (configuration == nullptr || configuration->ended) return !node->disk_faults->has_value();
-    return !node->has_disk_fault(kPreventsWrites | kPreventsPromotion) &&
+    return IsCandidate(*node) && !node->has_disk_fault(kPreventsWrites | kPreventsPromotion) &&
            std::ranges::count(configuration->members, node->id(), &quorum::Member::node) != 0;
   });
 }

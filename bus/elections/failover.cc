@@ -233,14 +233,13 @@ void ManualFailover::OnFrozen() {
   if (const Node* replica = table_->Find(freeze_.replica); replica != nullptr) SendFrozen(*replica);
 }
 
-// A replica that does not report its disk runs a release that would wait for the vote anyway.
-bool ManualFailover::MustAbstain(const Node& replica) const {
+bool ManualFailover::MustAbstain() const {
   const Node& self = *table_->self();
-  return self.has_disk_fault(kStateFileFails) && replica.disk_faults->has_value() && HasMajorityWithout(self);
+  return self.has_disk_fault(kStateFileFails) && HasMajorityWithout(self);
 }
 
 void ManualFailover::SendFrozen(const Node& replica) {
-  if (freeze_.abstains || MustAbstain(replica)) {
+  if (freeze_.abstains || MustAbstain()) {
     freeze_.abstains = true;
     freeze_.until_ms = clock_.now() + kHandOverMs;  // the replica's attempt began earlier, so it ends earlier
     FreezeWrites(freeze_.until_ms + lease_->duration_ms());
@@ -295,7 +294,7 @@ void ManualFailover::Tend() {
   }
   if (frozen()) {
     const Node* const replica = table_->Find(freeze_.replica);
-    if (replica != nullptr && clock_.now() < freeze_.until_ms && MustAbstain(*replica)) SendFrozen(*replica);
+    if (replica != nullptr && clock_.now() < freeze_.until_ms && MustAbstain()) SendFrozen(*replica);
   }
   // The freeze of imported slots lasts until the new role is durable.
   bool primary = (own_->record().primary_id().empty() && own_->slots().claimed().any()) ||

@@ -93,7 +93,7 @@ class ManualFailover {
   bool SuccessorCanWrite(const Node& primary, bool yields) const;
   void FreezeFor(Node* replica, uint64_t token);
   void FreezeWrites(int64_t until_ms);
-  bool MustAbstain(const Node& replica) const;
+  bool MustAbstain() const;
   void SendFrozen(const Node& replica);
   bool FreezeIsOver() const;
   void SendHandOver(const Node& to, proto::HandOverStep step, uint64_t token, FailoverCause cause = {});

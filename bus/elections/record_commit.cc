@@ -66,7 +66,7 @@ bool RecordCommit::EnoughToCommit(const NodeTable::Times& confirmed) const {
 }
 
 // Voters are asked once for each version, and say by themselves when their disks have it. Asking again is for lost
-// messages and older releases. Targets without slots are asked as well, by all owners: they may be voters at any
+// messages. Targets without slots are asked as well, by all owners: they may be voters at any
 // moment, and then no lease must lack their answers. So are former owners that others may still count.
 void RecordCommit::AskForCommit() {
   constexpr int64_t kAskAgainMs = 50;

@@ -40,7 +40,7 @@ void Reelection::OnTick() {
 }
 
 void Reelection::Stand() {
-  // Voters of earlier releases refuse every attempt, and the others remember only a limited number of votes.
+  // Voters remember only a limited number of votes.
   constexpr storage::Backoff<int64_t> kPauseMs{1000, 3'600'000};
   if (attempts_ == 0) period_ = VotingPeriod();
   epoch_to_save_ = epoch_ = epochs_.Max() + 1;

@@ -63,12 +63,6 @@ void SlotTransfers::On(uint64_t request, const TransferCommand& c) {
 }
 
 std::string SlotTransfers::WhyNoTransfer(const Transfer& transfer, const Node& owner) const {
-  for (const auto& node : table_->all()) {
-    const Record& r = node->record();
-    if (!r.knows_transfers && (r.shard_id == transfer.peer_group || r.shard_id == table_->self()->record().shard_id)) {
-      return absl::StrCat("ERR ", Name(*node), " runs a release without atomic migration: upgrade or forget it first");
-    }
-  }
   const SlotSet busy = SlotsIn(own_->transfers()) | own_->slots().closing();
   for (const SlotRange range : transfer.slots) {
     for (uint16_t slot = range.first; slot <= range.last; ++slot) {

@@ -133,7 +133,7 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   RecordExchange records_{{base_, options_, random_, stats_, pace_, own_, slots_, disk_, dirty_, epochs_, links_,
                            pinger_, identity_, *this}};
   ClusterIdentity identity_{{base_, random_, electorate_, own_, slots_, status_, epochs_, bootstrap_, links_, records_,
-                             quorum_.admission(), *this}};
+                             quorum_.groups(), *this}};
   Discovery discovery_{{base_, options_, stats_, own_, slots_, seeds_, links_, identity_}};
   SeedWatch seed_watch_{{base_, options_, own_, slots_, dirty_, seeds_, links_}, Mix(~options_.seed)};
   ServiceRelay relay_{base_};

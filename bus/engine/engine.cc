@@ -234,6 +234,7 @@ void EngineCore::OnMessage(const MessageEvent& event) {
     if (event.link % 2 == 0) links_.Close(event.link, "starting");
     return;
   }
+  if (greets && links_.RefuseUnsupported(event, m.has_hello() ? m.hello().record() : m.welcome().record())) return;
   if (m.body_case() == Body::kHello) {
     seed_watch_.OnHello(m.hello(), event.remote_ip);
     return links_.OnHello(event, m.hello());

@@ -84,7 +84,7 @@ void Persistence::RefreshSelf() {
   r.member_key = from.member_key();
   ReadLocation(from, &r);
   ReadClientFields(from, &r);
-  if (from.has_may_form()) r.may_form = from.may_form();
+  r.may_form = from.may_form();
   r.brings_data = from.brings_data();
   r.port = static_cast<uint16_t>(from.port());
   r.tls_port = static_cast<uint16_t>(from.tls_port());
@@ -101,7 +101,6 @@ void Persistence::RefreshSelf() {
     if (auto witness = NodeId::FromBytes(bytes)) r.witnesses.push_back(*witness);
   }
   r.claims = ToRanges(own_.slots().durable());
-  r.knows_transfers = from.knows_transfers();
   r.reserved_epoch = from.reserved_epoch();
   r.lease_ms = from.lease_ms();
   CHECK(ReadQuorumFields(from, &r)) << "own record has a bad configuration";

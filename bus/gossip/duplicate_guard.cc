@@ -10,7 +10,7 @@
 namespace skein::bus {
 
 DuplicateGuard::Verdict DuplicateGuard::OnHello(Node* member, const MessageEvent& event, uint64_t process) {
-  if (process == 0 || member->process == 0 || process == member->process) return Verdict::kAccept;
+  if (member->process == 0 || process == member->process) return Verdict::kAccept;
   if (member->out.state != OutLink::kBound) {
     Remove(*member);
     return Verdict::kAccept;

@@ -25,17 +25,6 @@ class Confirmations {
   ~Confirmations() = default;
 };
 
-class AdmissionPolicy {
- public:
-  // Why an unknown node that has made contact may not join, or "".
-  virtual std::string WhyNotAdopt(const Record& record) const = 0;
-  // Whether write-commit quorum governs the shard.
-  virtual bool Governs(const NodeId& shard) const = 0;
-
- protected:
-  ~AdmissionPolicy() = default;
-};
-
 class MemberEvents {
  public:
   // A member's record has been accepted. `known` still has the previous one; null for a new member.

@@ -152,7 +152,7 @@ const Node* ClusterIdentity::ContestedOwner(const Record& record) const {
   for (const auto& node : table_.all()) {
     const Record& owner = node->record();
     if (!node->owner() || owner.id == record.id || owner.shard_id == record.shard_id) continue;
-    const bool formed = !own_.cluster().empty() || admission_.Governs(owner.shard_id);
+    const bool formed = !own_.cluster().empty() || Governed(groups_, owner.shard_id);
     if (formed && Overlap(owner.claims, record.claims)) return node.get();
   }
   return nullptr;
@@ -165,7 +165,6 @@ bool ClusterIdentity::IsContesting(std::string_view record) {
 }
 
 std::string ClusterIdentity::WhyNotAdopt(const Record& record) const {
-  if (std::string why = admission_.WhyNotAdopt(record); !why.empty()) return why;
   // The owner with the lower epoch would stop serving its keys. A real owner becomes known through gossip.
   const Node* const owner = ContestedOwner(record);
   if (owner == nullptr) return "";
@@ -196,7 +195,7 @@ bool ClusterIdentity::MayAdopt(const Handshake& handshake, const Record& record,
   if (forgotten_.Has(record.id, now())) return false;
   if (!elsewhere) {
     if (Fresh() || welcome.fresh()) return true;
-    // It came by itself, one of us was fresh then, and it has adopted us since: the first release says no more.
+    // It came by itself, one of us was fresh then, and it has adopted us since.
     if (welcome.known() && handshake.id == record.id && record.cluster.empty() && record.claims.empty()) return true;
     // Of this cluster, as it says: if that is true, a member will tell of it.
     if (!record.cluster.empty()) return false;
@@ -269,7 +268,7 @@ void ClusterIdentity::OnForgotten(Node* from, const proto::Forgotten& message) {
   if (node == nullptr) {
     forgotten_.Add(*id, now() + ms);
   } else if (const Node* const replica = DependentReplica(*node)) {
-    // The sender cannot reach the replica, or runs a release that does not refuse the command.
+    // The sender cannot reach the replica.
     Note(EventKind::kElection, absl::StrCat(Name(*from), " has forgotten ", Name(*node),
                                             ", but this node keeps it so that ", Name(*replica), " can be elected"));
   } else {

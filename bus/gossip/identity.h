@@ -12,6 +12,7 @@
 #include "bus/gossip/gossip_host.h"
 #include "bus/gossip/handshake.h"
 #include "bus/state/component.h"
+#include "bus/state/configurations.h"
 #include "bus/state/electorate.h"
 #include "bus/state/epochs.h"
 #include "bus/state/gone.h"
@@ -36,7 +37,7 @@ struct ClusterIdentityParts : Component {
   BootstrapGuard& bootstrap_;
   PeerLinks& links_;
   RecordExchange& records_;
-  const AdmissionPolicy& admission_;
+  const Configurations& groups_;
   MemberEvents& events_;
 };
 

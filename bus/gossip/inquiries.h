@@ -1,5 +1,5 @@
 // Status queries between members, for the console. Concurrent queries share one collection of this node's status, which
-// is cached for half a second for the other members. Older releases never answer, so queries to them time out.
+// is cached for half a second for the other members.
 #ifndef SKEIN_BUS_GOSSIP_INQUIRIES_H_
 #define SKEIN_BUS_GOSSIP_INQUIRIES_H_
 

@@ -163,6 +163,20 @@ void PeerLinks::TakeGreetingRecord(Node* from, std::string_view record, bool kno
   if (records_.TakeRecord(record, from) == RecordExchange::Taken::kRefused) ++stats_.messages_refused;
 }
 
+bool PeerLinks::RefuseUnsupported(const MessageEvent& event, const std::string& record) {
+  constexpr int64_t kRepeatMs = 60'000;
+  const absl::StatusOr<Record> peer = ReadRecord(record);
+  if (!peer.ok() || peer->capabilities.supported()) return false;
+  if (!unsupported_.Has(peer->id, now())) {
+    unsupported_.Add(peer->id, now() + kRepeatMs);
+    Note(EventKind::kAddress,
+         absl::StrCat("the node ", peer->id.Hex(), " at ", peer->ip.empty() ? event.remote_ip : peer->ip, ":",
+                      peer->bus_port, " is refused, because it ", kUnsupportedRelease));
+  }
+  Refuse(event.link, "unsupported release");
+  return true;
+}
+
 void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
   auto id = NodeId::FromBytes(hello.id());
   if (!id || event.link % 2 != 0 || hello.record().size() > kMaxRecordBytes || !PlausibleIp(hello.your_ip(), true)) {

@@ -60,6 +60,8 @@ class PeerLinks : private PeerLinksParts {
   void OnLinkDown(LinkId link);
   void OnRefused(LinkId link);
   void ReachedSelf(LinkId link);
+  // Closes the link and returns true if `record`, from a Hello or Welcome, is that of a release that is not supported.
+  bool RefuseUnsupported(const MessageEvent& event, const std::string& record);
   void OnHello(const MessageEvent& event, const proto::Hello& hello);
   void OnWelcome(const MessageEvent& event, const proto::Welcome& welcome);
   void OnPong(const Node& from, LinkId link, uint64_t seq) { duplicates_.OnPong(from, link, seq); }
@@ -119,6 +121,7 @@ class PeerLinks : private PeerLinksParts {
   std::vector<Node*> recent_ = std::vector<Node*>(64);
   LinkId next_link_ = 1;
   GoneMemory<LinkId> gone_links_{kMaxGoneLinks};
+  GoneMemory<NodeId> unsupported_{kMaxNodes};  // the nodes whose refusal has recently been logged
   // The connection attempts left in this tick: in total, and to failed members.
   uint32_t dials_left_ = 0, dead_dials_left_ = 0;
 };

@@ -187,7 +187,7 @@ constexpr const char* CloseReasonHint(CloseReason reason) {
     case CloseReason::kSelf:
       return "another node has the same ID: give each node its own dir, and do not copy nodes.conf";
     case CloseReason::kPeerIsSharded:
-      return "this node has cluster-sharding no, and the peer has cluster-sharding yes or is older than 0.3.0: all "
+      return "this node has cluster-sharding no, and the peer has cluster-sharding yes: all "
              "nodes of a cluster need the same setting";
     case CloseReason::kPeerIsUnsharded:
       return "the peer has cluster-sharding no, and this node has cluster-sharding yes: all nodes of a cluster need "

@@ -73,7 +73,7 @@ struct Hello {
   Nonce nonce{};
   LinkClass link_class = LinkClass::kControl;  // of a dialler
   bool unsharded = false;                      // cluster-sharding no
-  bool renews = false;                         // it understands LinkRenewal
+  bool renews = false;                         // release 0.5.0 uses LinkRenewal only if this is set
   std::string member_key = "";                 // of a dialler without a secret; `nonce` is then set too
   bool wants_key = false;                      // it does not admit everybody
 };

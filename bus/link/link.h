@@ -72,8 +72,7 @@ struct Link {
   std::string certificate;             // the names in the peer's
   int64_t renew_ms = 0;                // when it is renewed; 0: never
   std::unique_ptr<Renewal> renewal;
-  bool peer_renews = false;  // the peer understands LinkRenewal
-  bool used = false;         // the handler may know the name of this inbound link
+  bool used = false;  // the handler may know the name of this inbound link
   int64_t create_unix_ms = 0;
   int64_t deadline_ms = 0;  // by which it must be up, or its renewal must be complete
 
@@ -90,7 +89,6 @@ struct Link {
   SendQueue queue, handshake_queue;
   size_t queue_bytes = 0;
   size_t unsent_bytes = 0;
-  size_t unsent_messages = 0;
 
   // How many jobs borrow `io`; closing meanwhile is only marked, and the last completion destroys the link.
   uint32_t io_refs = 0;

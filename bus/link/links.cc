@@ -102,7 +102,6 @@ void Links::SendOn(Link* link, const MessagePtr& message) {
 void Links::Queue(Link* link, Outgoing out) {
   bool message = out.message != nullptr;
   link->unsent_bytes += out.bytes;
-  link->unsent_messages += message;
   const bool held = message && link->renewal != nullptr && link->renewal->stage == Renewal::Stage::kHolding &&
                     !out.message->has_link_renewal();
   (held ? link->renewal->held : message ? link->queue : link->handshake_queue).push_back(std::move(out));
@@ -168,7 +167,6 @@ void Links::End(Link* link, CloseReason reason, int error, const char* engine_re
   bool tell = name != 0 && reason != CloseReason::kEngine && reason != CloseReason::kStopping &&
               (link->outbound || link->state == Link::State::kUp);
   const bool publishes = link->link_class == LinkClass::kPublish;
-  const size_t unsent = link->unsent_messages;
   ++counters_.closed[static_cast<size_t>(reason)];
   if (engine_reason != nullptr) {
     auto found = counters_.closed_by_engine.find(engine_reason);
@@ -228,7 +226,7 @@ void Links::End(Link* link, CloseReason reason, int error, const char* engine_re
   if (partner != 0) OnPartnerEnded(Find(partner));
   if (!tell) return;
   if (publishes) {
-    handler_->OnPublishLinkDown(name, unsent);
+    handler_->OnPublishLinkDown(name);
   } else {
     handler_->OnLinkDown(name, CloseReasonName(reason));
   }

@@ -52,12 +52,12 @@ class LinkHandler {
   // A link has ended other than by Close; a dialled one also if it never came up, an inbound one only if it was up. May
   // come from inside Dial and Send.
   virtual void OnLinkDown(LinkId link, const char* reason) = 0;
-  // The same of links of the class for publishing; an inbound one comes up, too. `unsent`: messages lost with it.
+  // The same of links of the class for publishing; an inbound one comes up, too.
   virtual void OnPublished(LinkId /*link*/, MessagePtr /*message*/) {}
   // Links::Unsent has become smaller. The link is still borrowed, so nothing may be sent from here.
   virtual void OnPublishLinkWritten(LinkId /*link*/) {}
   virtual void OnPublishLinkUp(LinkId /*link*/) {}
-  virtual void OnPublishLinkDown(LinkId /*link*/, size_t /*unsent*/) {}
+  virtual void OnPublishLinkDown(LinkId /*link*/) {}
   // A link was closed, or a connection refused, for a reason that an operator should know: in words. At most some a
   // second.
   virtual void OnRemarkableClose(std::string /*text*/) {}

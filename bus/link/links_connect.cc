@@ -135,7 +135,7 @@ void Links::Dial(LinkId id, const std::string& ip, uint16_t port, DialPriority p
   }
   if (refused != CloseReason::kNone) {
     ++counters_.closed[static_cast<size_t>(refused)];
-    if (ClassOf(id) == LinkClass::kPublish) return handler_->OnPublishLinkDown(id, 0);
+    if (ClassOf(id) == LinkClass::kPublish) return handler_->OnPublishLinkDown(id);
     return handler_->OnLinkDown(id, CloseReasonName(refused));
   }
   Link* const link = AddOutbound(id, {ip, port});

@@ -290,8 +290,6 @@ void Links::CompleteWrite(Link* link, WriteResult* result) {
   for (uint8_t kind : result->kinds) ++counters_.sent[kind];
   DCHECK_GE(link->unsent_bytes, result->done_bytes);
   link->unsent_bytes -= result->done_bytes;
-  DCHECK_GE(link->unsent_messages, result->kinds.size());
-  link->unsent_messages -= result->kinds.size();
   if (link->async_close) return;
   if (result->close == CloseReason::kIoError) {
     // What the peer had said before it went is delivered first. Whatever the error was, reading comes to an end now.

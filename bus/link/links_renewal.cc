@@ -20,7 +20,7 @@ MessagePtr RenewalMessage(proto::LinkRenewal::Step step, LinkId token = 0) {
 }  // namespace
 
 void Links::Renew(Link* link) {
-  if (options_.tls == nullptr || link->tls == nullptr || !link->peer_renews || !IsTrusted(*link)) {
+  if (options_.tls == nullptr || link->tls == nullptr || !IsTrusted(*link)) {
     return End(link, link->tls != options_.tls ? CloseReason::kTlsRenewed : CloseReason::kSecretWithdrawn);
   }
   // The secret may be withdrawn meanwhile, or this may be a successor that is already outdated itself.

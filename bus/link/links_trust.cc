@@ -120,7 +120,6 @@ void Links::HandleHello(Link* link, const Hello& hello) {
   link->version = NegotiateVersion(mine, hello);
   if (link->version == 0) return End(link, CloseReason::kNoCommonVersion);
   link->peer_id = hello.node_id;
-  link->peer_renews = hello.renews;
   if (hello.unsharded != options_.unsharded) return End(link, ShardingMismatch(hello.unsharded));
   if (!link->outbound) link->link_class = hello.link_class;
   const bool by_keys = !proves && !link->outbound && options_.member_key != nullptr && !hello.member_key.empty() &&
@@ -172,7 +171,6 @@ void Links::HandleChallenge(Link* link, const Challenge& challenge) {
   if (challenge.unsharded != options_.unsharded) return End(link, ShardingMismatch(challenge.unsharded));
   about.version = link->version = challenge.version;
   about.acceptor_nonce = challenge.nonce;
-  link->peer_renews = challenge.renews;
   link->state = Link::State::kProof;
   std::vector<Proof> password_proofs;
   if (link->handshake->by_keys && !AnswerKeyChallenge(link, challenge, &password_proofs)) return;

@@ -79,7 +79,7 @@ void KeyMigrations::ReportAssignedSlots() {
   if (slots_.overrides.empty()) return;
   for (const auto& node : table_.all()) {
     const Record& record = node->record();
-    if (node->self || record.importing.empty() || !record.capabilities.Has(Capability::kSlotsAssigned)) continue;
+    if (node->self || record.importing.empty()) continue;
     const SlotSet assigned = AssignedTo(*node);
     if (assigned.none()) continue;
     auto message = std::make_shared<proto::BusMessage>();

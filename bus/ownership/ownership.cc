@@ -207,12 +207,11 @@ void SlotOwnership::ExpireOverrides() {
 // Epochs and leases only rank claims, so a large cluster ignores them for slots that no other node claims.
 bool SlotOwnership::AffectsOwners(const Record& before, const Record& after) const {
   if (after.primary_id != before.primary_id || after.claims != before.claims) return true;
-  const bool same_epochs = after.config_epoch == before.config_epoch && after.elected_epoch == before.elected_epoch;
-  if (same_epochs && (after.lease_ms == 0) == (before.lease_ms == 0)) return false;
+  if (after.config_epoch == before.config_epoch && after.elected_epoch == before.elected_epoch) return false;
   if (!pace_.Many() || !slots_.overrides.empty() || own_.cluster().empty()) return true;
   // These epochs may end this node's lease, which is checked after each rebuild (VotingRules::Withheld).
   if (after.shard_id == self()->record().shard_id || after.imports() || self()->record().imports()) return true;
-  if (after.claims.empty()) return !same_epochs;  // see Electorate::CountUnsettled
+  if (after.claims.empty()) return true;  // see Electorate::CountUnsettled
   const bool collides = after.config_epoch == own_.record().config_epoch();
   return collides || (ToSet(after.claims) & contested_).any();
 }

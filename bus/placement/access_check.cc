@@ -14,7 +14,7 @@ constexpr int64_t kWithdrawAfterMs = 2000;
 }  // namespace
 
 bool AccessCheck::MayCopyFrom(const Node& primary) {
-  if (!options_.checks_access || !primary.record().capabilities.Has(Capability::kAccessReports)) return true;
+  if (!options_.checks_access) return true;
   if (source_ != primary.id()) {
     if (unanswered_ != 0) return false;
     source_ = primary.id();

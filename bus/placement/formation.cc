@@ -12,9 +12,7 @@
 // The primaries of a plan are spread over the zones and hosts (bus/domains). Who becomes whose replica is not in the
 // plan: see places.cc.
 //
-// Nodes say whether they take part, and only those count. One of a release that does not say so may take part, so the
-// others wait for it: if it does not (it has keys, or no cluster-primaries) and its id is the least, nothing forms
-// before it is upgraded or gone.
+// Nodes say whether they take part, and only those count.
 #include "bus/placement/formation.h"
 
 #include <algorithm>
@@ -123,7 +121,7 @@ void Formation::Reset() {
 
 bool Formation::MayForm() const { return options_->form_primaries != 0 && own_->started(); }
 
-// Nodes agree only if they want the same size, so they use the same times. Release 0.4.0 forms at most 1,024 nodes.
+// Nodes agree only if they want the same size, so they use the same times.
 int64_t Formation::Paced(int64_t ms) const {
   return options_->form_primaries * (1 + options_->form_replicas) > 1024 ? 4 * ms : ms;
 }

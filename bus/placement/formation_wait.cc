@@ -68,8 +68,7 @@ FormationWait WaitForData(const std::vector<const Node*>& with_data) {
 }
 
 FormationWait WaitAsBystander(const NodeTable& table, bool configured) {
-  const auto forming =
-      std::ranges::find_if(table.all(), [](const auto& node) { return node->record().may_form.value_or(false); });
+  const auto forming = std::ranges::find_if(table.all(), [](const auto& node) { return node->record().may_form; });
   const bool witness = table.self()->record().witness;
   if (configured && !witness) return {"this node takes no part, because it started with keys", kHowToLoad};
   if (forming == table.all().end()) return {};

@@ -13,7 +13,7 @@
 namespace skein::bus {
 
 // False if the node has opted out, for example because it holds keys that it would lose.
-inline bool MayTakePart(const Node& node) { return node.record().may_form.value_or(true); }
+inline bool MayTakePart(const Node& node) { return node.record().may_form; }
 
 // Whether `node` is reachable and serves nothing. `own` and `promotion` matter only if it is this node.
 inline bool IsIdle(const Node& node, const OwnState& own, const Promotion& promotion) {
@@ -25,22 +25,6 @@ inline bool IsIdle(const Node& node, const OwnState& own, const Promotion& promo
   }
   return !node.fail && !node.pfail && node.link() != 0;
 }
-
-// Node locations for decisions on which all nodes must agree. The host is omitted as long as some member runs a release
-// that ignores hosts.
-class AgreedLocations {
- public:
-  explicit AgreedLocations(const NodeTable& table)
-      : with_hosts_(std::ranges::all_of(table.all(), [](const auto& node) {
-          return node->fail || node->record().capabilities.Has(Capability::kHosts);
-        })) {}
-
-  Location Of(const Node& node) const { return with_hosts_ ? node.location() : Location{node.record().zone}; }
-  bool with_hosts() const { return with_hosts_; }
-
- private:
-  bool with_hosts_;
-};
 
 }  // namespace skein::bus
 

@@ -16,24 +16,20 @@ constexpr int64_t kOrphanLookMs = 500;
 constexpr int64_t kOrphanMs = 5000;
 
 // Of `replicas`, which are sorted by ID, the one that should follow `orphan`: preferably one outside its zone and host
-// whose own shard is not then left in a single zone or on a single host. Earlier releases compare only the zones, or
-// take the first.
+// whose own shard is not then left in a single zone or on a single host.
 const Node* WhoMoves(const NodeTable& table, const std::vector<const Node*>& replicas, const Node& orphan) {
   if (replicas.empty()) return nullptr;
-  if (!replicas.front()->record().may_form.has_value()) return replicas.front();
-  const AgreedLocations locations(table);
   return std::ranges::min(replicas, {}, [&](const Node* replica) {
     Neighbors with_orphan, left;
-    with_orphan.Count(locations.Of(*replica), locations.Of(orphan));
+    with_orphan.Count(replica->location(), orphan.location());
     size_t others = 0;
     const Node* const primary = table.PrimaryOf(*replica);
     for (const Node* other : replicas) {
-      if (other == replica || table.PrimaryOf(*other) != primary || !locations.with_hosts()) continue;
+      if (other == replica || table.PrimaryOf(*other) != primary) continue;
       ++others;
-      left.Count(locations.Of(*other), locations.Of(*primary));
+      left.Count(other->location(), primary->location());
     }
-    const bool same_zone = with_orphan.zone != 0 || !replica->record().may_form.has_value();
-    return std::tuple(same_zone, left.zone == others, with_orphan.host, left.host == others);
+    return std::tuple(with_orphan.zone != 0, left.zone == others, with_orphan.host, left.host == others);
   });
 }
 

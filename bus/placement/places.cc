@@ -2,8 +2,7 @@
 // a primary has too many of go there (cluster-replicas). bus/domains/replicas.h decides which.
 // Nodes that leave neither hold a place nor take one, and the members of a drained group are free (scaling.cc).
 //
-// Releases before 0.4.0 assign spare nodes differently, so none of their nodes is expected to take a place. If two
-// nodes then take the same one, one of them leaves again, by a rule that all releases share.
+// If two nodes take the same place, one of them leaves again.
 #include "bus/placement/places.h"
 
 #include <algorithm>
@@ -24,20 +23,18 @@ constexpr int64_t kIdleMs = 1000;
 
 // Which of a primary's replicas, by ID, leaves when it has too many: one in its zone, else one in the zone of another
 // replica. Then the same for hosts, and then the last.
-const Node* WhoLeaves(const Node& primary, const std::vector<const Node*>& replicas, const AgreedLocations& locations) {
+const Node* WhoLeaves(const Node& primary, const std::vector<const Node*>& replicas) {
   const auto crowding = [&](const Node& replica, const DomainLevel& level) {
     const auto is_near = [&](const Node* other) {
-      return locations.Of(*other).*level.domain == locations.Of(replica).*level.domain;
+      return other->location().*level.domain == replica.location().*level.domain;
     };
     return is_near(&primary) ? 2 : std::ranges::count_if(replicas, is_near) > 1 ? 1 : 0;
   };
   const Node* leaves = nullptr;
   std::pair most(0, 0);
   for (const Node* replica : replicas) {
-    const Record& record = replica->record();
-    if (!record.may_form.has_value()) return replicas.back();
     const std::pair why(crowding(*replica, kZoneLevel), crowding(*replica, kHostLevel));
-    if (!*record.may_form || why < most) continue;
+    if (!MayTakePart(*replica) || why < most) continue;
     leaves = replica;
     most = why;
   }
@@ -95,7 +92,7 @@ Node* Places::PlaceToFill(uint32_t* has) const {
         groups[group].copies.push_back(node->location());
       }
     } else if ((primary == nullptr ? IsIdle(*node, *own_, *promotion_) : Dissolved(*primary)) && MayTakePart(*node) &&
-               (node->self || (record.cluster == own_->cluster() && record.capabilities.Has(Capability::kHosts)))) {
+               (node->self || record.cluster == own_->cluster())) {
       if (node->self) me = applicants.size();
       applicants.push_back({node->location()});
     }
@@ -116,7 +113,7 @@ bool Places::IsSurplus(const std::vector<Node*>& owners, const std::vector<std::
   for (size_t i = 0; i < owners.size(); ++i) {
     // The successor of a primary that leaves is not one too many.
     if (replicas[i].size() <= options_->form_replicas + (owners[i]->record().leaving ? 1 : 0)) continue;
-    return WhoLeaves(*owners[i], replicas[i], AgreedLocations(*table_)) == table_->self();
+    return WhoLeaves(*owners[i], replicas[i]) == table_->self();
   }
   return false;
 }

@@ -1,5 +1,5 @@
-// The marks by which a cluster grows and shrinks. They stand in node records, so they are durable and gossiped, and a
-// release that does not know them relays them. The engine moves no slots: node/balance does, by these marks.
+// The marks by which a cluster grows and shrinks. They stand in node records, so they are durable and gossiped.
+// The engine moves no slots: node/balance does, by these marks.
 //
 // The stage (topology.h) belongs to a replica group: its primary says it, and a successor inherits it. `leaving`
 // belongs to a node, whatever its role.
@@ -124,7 +124,6 @@ void Scaling::TakePartAgain() {
 // As when a cluster forms, nothing starts before all nodes are there: only then can the groups be spread well.
 const Node* Scaling::NextFounder() const {
   if (!scale_.has_value() || !scale_->auto_balance) return nullptr;
-  const AgreedLocations locations(*table_);
   std::vector<Location> primaries, spares;
   std::vector<const Node*> idle;
   std::vector<bool> followed(table_->places(), false);
@@ -134,18 +133,18 @@ const Node* Scaling::NextFounder() const {
     staying += !node->fail && !record.leaving && !record.witness;
     if (const Node* primary = table_->PrimaryOf(*node)) followed[primary->index] = true;
     if (node->keeps_slots()) {
-      primaries.push_back(locations.Of(*node));
+      primaries.push_back(node->location());
     } else if (IsIdle(*node, *own_, *promotion_) && MayTakePart(*node) && record.stage == GroupStage::kNone &&
                !record.leaving) {
       idle.push_back(node.get());
-      spares.push_back(locations.Of(*node));
+      spares.push_back(node->location());
     }
   }
   if (primaries.size() >= scale_->primaries || staying < scale_->primaries * (1 + scale_->replicas) || idle.empty()) {
     return nullptr;
   }
   return std::ranges::min(idle, {}, [&](const Node* node) {
-    const Location location = locations.Of(*node);
+    const Location location = node->location();
     const Neighbors near = Neighbors::Of(location, spares);
     // The fullest domain leaves the most nodes elsewhere, as replicas.
     return std::tuple(!followed[node->index], Neighbors::Of(location, primaries).VoterCost(scale_->primaries),

@@ -18,15 +18,11 @@ std::string TakePart(std::string_view* from) {
 
 }  // namespace
 
-Framer::Framer(Parcel parcel, bool legacy)
-    : parcel_(std::move(parcel)),
-      rest_(parcel_.batch.bytes()),
-      legacy_(legacy),
-      done_(legacy && (parcel_.kind != Parcel::Kind::kMessages || rest_.empty())) {}
+Framer::Framer(Parcel parcel) : parcel_(std::move(parcel)), rest_(parcel_.batch.bytes()), done_(false) {}
 
 Framer::Frame Framer::Next(int64_t now_ms) {
   const size_t before = bytes_left();
-  MessagePtr message = legacy_ ? NextLegacy() : NextPart(now_ms);
+  MessagePtr message = NextPart(now_ms);
   const size_t after = bytes_left();
   if (after == 0) *this = Framer();
   return {std::move(message), before - after};
@@ -50,22 +46,6 @@ MessagePtr Framer::NextPart(int64_t now_ms) {
     part->mutable_loss()->set_slots(parcel_.kind == Parcel::Kind::kGainedSlots);
     part->mutable_loss()->set_age_ms(age_ms);
   }
-  return frame;
-}
-
-MessagePtr Framer::NextLegacy() {
-  auto frame = std::make_shared<proto::BusMessage>();
-  if (!text_.empty()) {
-    frame->mutable_publishpart()->set_message(TakePart(&text_));
-    return frame;
-  }
-  const PublishedMessage message = TakeMessage(&rest_).value_or(PublishedMessage());
-  if (message.channel.size() > kBatchBytes) return nullptr;
-  proto::Publish* const first = message.sharded ? frame->mutable_publishshard() : frame->mutable_publish();
-  first->set_channel(std::string(message.channel));
-  text_ = message.text;
-  if (text_.size() > kBatchBytes) first->set_size(text_.size());
-  first->set_message(TakePart(&text_));
   return frame;
 }
 

@@ -14,26 +14,23 @@ namespace skein::bus {
 class Framer {
  public:
   Framer() = default;
-  // `legacy`: in the form of releases before 0.4.0, with frames for each message, and none for a loss.
-  Framer(Parcel parcel, bool legacy);
+  explicit Framer(Parcel parcel);
 
   bool done() const { return done_; }
-  size_t bytes_left() const { return rest_.size() + text_.size(); }
+  size_t bytes_left() const { return rest_.size(); }
   struct Frame {
-    MessagePtr message;  // null: a message was left out, because the legacy form cannot hold its channel
-    size_t bytes;        // of the parcel
+    MessagePtr message;
+    size_t bytes;  // of the parcel
   };
   // Must not be called after the last frame.
   Frame Next(int64_t now_ms);
 
  private:
   MessagePtr NextPart(int64_t now_ms);
-  MessagePtr NextLegacy();
 
   Parcel parcel_;
   std::string_view rest_;  // of the parcel
-  std::string_view text_;  // legacy: the rest of a long message
-  bool legacy_ = false, done_ = true;
+  bool done_ = true;
 };
 
 }  // namespace skein::bus

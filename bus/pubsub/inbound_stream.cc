@@ -21,14 +21,14 @@ Batch SubscribedBefore(const Batch& batch, int64_t published_ms, OwnInterest* in
 
 }  // namespace
 
-void Assembly::Begin(std::string head, uint64_t missing) {
+void Assembly::Begin(uint64_t missing) {
   Take();
   missing_ = missing;
   const size_t room = parts_->options.partial_limit - parts_->partial_bytes;
-  if (missing > room || head.size() > room - missing || !storage::CanAllocate(head.size() + missing)) return;
-  reserved_ = head.size() + missing;
+  if (missing > room || !storage::CanAllocate(missing)) return;
+  reserved_ = missing;
   parts_->partial_bytes += reserved_;
-  bytes_ = std::move(head);
+  bytes_.clear();
   bytes_.reserve(reserved_);  // growing would copy a long message on the bus thread
 }
 
@@ -60,7 +60,7 @@ void InboundStream::OnLinkDown() {
 
 bool InboundStream::OnFrame(const MessagePtr& frame, int64_t now_ms) {
   if (frame->has_publishrequest()) return OnRequest(frame->publishrequest(), now_ms);
-  return frame->has_publishbatch() ? OnBatch(frame, now_ms) : OnLegacy(*frame, now_ms);
+  return frame->has_publishbatch() && OnBatch(frame, now_ms);
 }
 
 // ---- Messages
@@ -68,7 +68,7 @@ bool InboundStream::OnFrame(const MessagePtr& frame, int64_t now_ms) {
 bool InboundStream::OnBatch(const MessagePtr& frame, int64_t now_ms) {
   const proto::PublishBatch& part = frame->publishbatch();
   if (!open_ || (part.size() != 0 && assembly_.active())) return false;
-  if (part.size() != 0) assembly_.Begin("", part.size());
+  if (part.size() != 0) assembly_.Begin(part.size());
   Parcel parcel{.at_ms = now_ms};
   if (assembly_.active()) {
     if (!assembly_.Add(part.messages())) return false;
@@ -93,21 +93,6 @@ bool InboundStream::OnBatch(const MessagePtr& frame, int64_t now_ms) {
   return true;
 }
 
-bool InboundStream::OnLegacy(const proto::BusMessage& frame, int64_t now_ms) {
-  if (open_ || frame.has_publishpart() != assembly_.active()) return false;
-  if (frame.has_publishpart()) {
-    return assembly_.Add(frame.publishpart().message()) && (assembly_.active() || DeliverAssembled(now_ms));
-  }
-  const proto::Publish& first = frame.has_publishshard() ? frame.publishshard() : frame.publish();
-  const uint64_t size = first.size() != 0 ? first.size() : first.message().size();
-  std::string bytes;
-  AppendMessageHead(frame.has_publishshard(), first.channel(), size, &bytes);
-  bytes += first.message();
-  if (size <= first.message().size()) return Deliver({.at_ms = now_ms}, Batch::FromBytes(std::move(bytes)));
-  assembly_.Begin(std::move(bytes), size - first.message().size());
-  return true;
-}
-
 bool InboundStream::DeliverAssembled(int64_t now_ms) {
   std::optional<std::string> bytes = assembly_.Take();
   if (bytes.has_value()) return Deliver({.at_ms = now_ms}, Batch::FromBytes(*std::move(bytes)));
@@ -117,7 +102,7 @@ bool InboundStream::DeliverAssembled(int64_t now_ms) {
 
 bool InboundStream::Deliver(Parcel parcel, std::optional<Batch> batch) {
   if (!batch.has_value()) return false;
-  if (open_ && parcel.kind == Parcel::Kind::kMessages) {
+  if (parcel.kind == Parcel::Kind::kMessages) {
     parts_->counters.received[0] += batch->count() - batch->sharded_count();
     parts_->counters.received[1] += batch->sharded_count();
   }

@@ -28,8 +28,8 @@ class Assembly {
   ~Assembly() { Take(); }
 
   bool active() const { return missing_ != 0; }
-  // `missing` bytes follow `head`. They are discarded if there is no room.
-  void Begin(std::string head, uint64_t missing);
+  // Expects `missing` bytes. They are discarded if there is no room.
+  void Begin(uint64_t missing);
   // Returns false if `part` has more bytes than are still missing.
   bool Add(std::string_view part);
   // Returns nothing if the bytes were discarded.
@@ -72,7 +72,6 @@ class InboundStream {
 
   bool OnRequest(const proto::PublishRequest& request, int64_t now_ms);
   bool OnBatch(const MessagePtr& frame, int64_t now_ms);
-  bool OnLegacy(const proto::BusMessage& frame, int64_t now_ms);
   bool Deliver(Parcel parcel, std::optional<Batch> batch);
   bool DeliverAssembled(int64_t now_ms);
   void Reply(Grant grant, int64_t now_ms);

@@ -27,8 +27,7 @@ constexpr int64_t kFrameCost = 2048, kFilterCost = 64;
 
 bool OutboundStream::SetNode(const TopologyNode& node, bool same_shard) {
   const std::string ip = node.no_address ? "" : node.ip();
-  const bool legacy = !node.capabilities.Has(Capability::kPubSubStreams);
-  const bool unchanged = ip == ip_ && node.bus_port == port_ && legacy == legacy_;
+  const bool unchanged = ip == ip_ && node.bus_port == port_;
   if (!unchanged || (node.link_up && !reachable_)) retry_ms_ = retry_delay_ms_ = 0;
   // The node may have lost the link, and the watch with it. Only a write would show that.
   if (watching() && (node.link_up != reachable_ || node.fail != failed_)) watch_ = Watch::kInDoubt;
@@ -37,11 +36,6 @@ bool OutboundStream::SetNode(const TopologyNode& node, bool same_shard) {
   same_shard_ = same_shard;
   failed_ = node.fail;
   reachable_ = node.link_up;
-  legacy_ = legacy;
-  can_watch_ = node.capabilities.Has(Capability::kInterestWatch);
-  if (legacy_) deferred_.Clear();
-  // After a rollback: the process that might have received them has ended.
-  if (legacy_ && !sent_.empty()) RequeueSent();
   return unchanged;
 }
 
@@ -85,9 +79,7 @@ void OutboundStream::Offer(const Parcel& parcel, int64_t now_ms, int64_t* budget
   // The Relay skips this stream while uninterested_until_ms allows it.
   const uint64_t skipped = offered_ != 0 && parcel.number > offered_ ? parcel.number - offered_ - 1 : 0;
   offered_ = std::max(offered_, parcel.number);
-  if ((legacy_ && (failed_ || !messages)) ||
-      (messages && !same_shard_ && parcel.batch.sharded_count() == parcel.batch.count()))
-    return;
+  if (messages && !same_shard_ && parcel.batch.sharded_count() == parcel.batch.count()) return;
   used_ms_ = now_ms;
   if (messages) savings_.OnOffered(skipped + parcel.batch.count(), parcel.batch.bytes().size(), now_ms);
   if (messages && parcel.at_ms < lease_until_ms_) {
@@ -114,12 +106,11 @@ void OutboundStream::Trim(int64_t now_ms) {
   const size_t dropped = keeps_up() ? backlog_.Trim(Exchange::kMaxQueuedBytes, 0)
                                     : backlog_.Trim(options.peer_limit, now_ms - options.max_age_ms);
   if (!failed_) parts_->counters.dropped += dropped;
-  while (legacy_ && backlog_.has_loss()) backlog_.TakeLoss();
 }
 
 bool OutboundStream::Pump(int64_t now_ms, int64_t* budget) {
-  if (state_ == State::kUp && !legacy_) Request(wants_lease(now_ms) ? Ask::kLease : Ask::kCheck, now_ms);
-  while (state_ == (legacy_ ? State::kUp : State::kOpen) && waiting()) {
+  if (state_ == State::kUp) Request(wants_lease(now_ms) ? Ask::kLease : Ask::kCheck, now_ms);
+  while (state_ == State::kOpen && waiting()) {
     if (*budget <= 0) return true;
     if (framer_.done()) {
       if (!TakeNext(now_ms, budget)) break;
@@ -130,10 +121,6 @@ bool OutboundStream::Pump(int64_t now_ms, int64_t* budget) {
     *budget -= kFrameCost + static_cast<int64_t>(frame.bytes);
     rate_.OnDrained(frame.bytes);
     used_ms_ = now_ms;
-    if (frame.message == nullptr) {
-      ++parts_->counters.dropped;
-      continue;
-    }
     parts_->links->Send(link_, frame.message);
     if (framer_.done() && unpolled_bytes_ > window() / 8) Poll(now_ms);
   }
@@ -150,9 +137,9 @@ bool OutboundStream::TakeNext(int64_t now_ms, int64_t* budget) {
   Parcel parcel = next.parcel;
   bool unwanted = false;
   if (!next.filtered) {
-    const bool leased = legacy_ || parcel.at_ms < lease_until_ms_ || parcel.number <= granted_number_;
+    const bool leased = parcel.at_ms < lease_until_ms_ || parcel.number <= granted_number_;
     if (!leased && asked_ms_ != 0) return false;
-    parcel.batch = Filter(next.parcel.batch, next.same_shard, /*by_interest=*/!legacy_, budget);
+    parcel.batch = Filter(next.parcel.batch, next.same_shard, /*by_interest=*/true, budget);
     const size_t eligible = next.parcel.batch.count() - (next.same_shard ? 0 : next.parcel.batch.sharded_count());
     unwanted = !leased && parcel.batch.count() != eligible;
   }
@@ -195,8 +182,7 @@ OutboundStream::Step OutboundStream::StepWithoutLease(const Parcel& parcel, bool
 }
 
 void OutboundStream::BeginSending(Parcel parcel, int64_t now_ms) {
-  framer_ = Framer(parcel, legacy_);
-  if (legacy_) return;
+  framer_ = Framer(parcel);
   if (parcel.kind == Parcel::Kind::kMessages) {
     savings_.OnFrames(1);
     parts_->counters.sent[0] += parcel.batch.count() - parcel.batch.sharded_count();
@@ -227,7 +213,7 @@ void OutboundStream::Request(Ask ask, int64_t now_ms) {
   request->set_poll(true);
   request->set_lease(lease);
   if (lease) {
-    request->set_watch(can_watch_ && savings_.positive());
+    request->set_watch(savings_.positive());
     request->set_past_only(ask == Ask::kCheck);
     asked_ = ask;
     asked_ms_ = now_ms;
@@ -241,10 +227,9 @@ void OutboundStream::Poll(int64_t now_ms) {
   if (state_ == State::kOpen && unpolled_bytes_ != 0 && framer_.done()) Request(Ask::kAcknowledgement, now_ms);
 }
 
-// An acknowledgement only frees memory, so a few short messages can do without one. Release 0.4.0 is asked early
-// because it has no EndedStreams.
+// An acknowledgement only frees memory, so a few short messages can do without one.
 bool OutboundStream::worth_a_poll() const {
-  return unpolled_bytes_ != 0 && (!can_watch_ || sent_.size() >= kPollAfterParcels || sent_bytes_ >= kBatchBytes);
+  return unpolled_bytes_ != 0 && (sent_.size() >= kPollAfterParcels || sent_bytes_ >= kBatchBytes);
 }
 
 void OutboundStream::Settle(int64_t now_ms) {
@@ -254,7 +239,7 @@ void OutboundStream::Settle(int64_t now_ms) {
 
 uint64_t OutboundStream::AwaitDelivery(uint64_t number, int64_t now_ms) {
   if (sent_.empty() && deferred_.empty() && backlog_.empty()) return UINT64_MAX;
-  if (legacy_ || failed_ || !keeps_up() || awaited_ticks_ > DrainRate::kTicks) return UINT64_MAX;
+  if (failed_ || !keeps_up() || awaited_ticks_ > DrainRate::kTicks) return UINT64_MAX;
   const uint64_t oldest = !sent_.empty()        ? sent_.front().number
                           : backlog_.has_loss() ? 0
                           : !deferred_.empty()  ? deferred_.oldest_number()
@@ -321,15 +306,11 @@ void OutboundStream::OnLinkUp(int64_t now_ms) {
   state_ = State::kUp;
   used_ms_ = now_ms;
   retry_ms_ = now_ms + kStreamBackoffMs.first;  // in case it breaks at once
-  if (legacy_) retry_delay_ms_ = 0;
 }
 
-void OutboundStream::OnLinkDown(size_t unsent_frames, int64_t now_ms) {
-  if (state_ != (legacy_ ? State::kUp : State::kOpen)) {
-    retry_delay_ms_ = kStreamBackoffMs.Next(retry_delay_ms_);
-  }
+void OutboundStream::OnLinkDown(int64_t now_ms) {
+  if (state_ != State::kOpen) retry_delay_ms_ = kStreamBackoffMs.Next(retry_delay_ms_);
   retry_ms_ = std::max(now_ms + retry_delay_ms_, retry_ms_);
-  if (legacy_) parts_->counters.dropped += unsent_frames + (framer_.done() ? 0 : 1);
   if (state_ == State::kOpen && !sent_.empty()) rate_.OnLinkLost(sent_bytes_ - framer_.bytes_left());
   state_ = State::kDown;
   link_ = 0;

@@ -90,7 +90,7 @@ class OutboundStream {
   bool wants_link(int64_t now_ms) const;
   void Dial(LinkId link);
   void OnLinkUp(int64_t now_ms);
-  void OnLinkDown(size_t unsent_frames, int64_t now_ms);
+  void OnLinkDown(int64_t now_ms);
   // Returns false if the reply is invalid.
   bool OnReply(const proto::PublishReply& reply, int64_t now_ms);
 
@@ -103,7 +103,7 @@ class OutboundStream {
 
   bool watching() const { return watch_ == Watch::kActive; }
   bool has_parcels() const { return waiting() || !deferred_.empty() || !sent_.empty(); }
-  bool wants_lease(int64_t now_ms) const { return !can_watch_ || (savings_.busy(now_ms) && savings_.positive()); }
+  bool wants_lease(int64_t now_ms) const { return savings_.busy(now_ms) && savings_.positive(); }
   bool worth_a_poll() const;
   bool keeps_up() const { return retry_delay_ms_ == 0 && !rate_.too_slow(); }
   size_t window() const;
@@ -128,8 +128,6 @@ class OutboundStream {
   std::string ip_;
   uint16_t port_ = 0;
   bool same_shard_ = false, failed_ = false, reachable_ = false;
-  bool legacy_ = false;    // the peer is older than 0.4.0, so it receives every message and acknowledges none
-  bool can_watch_ = true;  // Capability::kInterestWatch
 
   State state_ = State::kDown;
   LinkId link_ = 0;

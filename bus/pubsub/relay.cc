@@ -220,7 +220,7 @@ void Relay::ConfirmInterest(int64_t now_ms) {
 void Relay::Close(LinkId link, const char* reason, int64_t now_ms) {
   if (link == 0) return;
   links_.Close(link, reason);
-  OnLinkDown(link, 0, now_ms);
+  OnLinkDown(link, now_ms);
 }
 
 void Relay::OnLinkUp(LinkId link, int64_t now_ms) {
@@ -236,14 +236,14 @@ void Relay::OnLinkUp(LinkId link, int64_t now_ms) {
   }
 }
 
-void Relay::OnLinkDown(LinkId link, size_t unsent_frames, int64_t now_ms) {
+void Relay::OnLinkDown(LinkId link, int64_t now_ms) {
   const auto found = by_link_.find(link);
   if (found == by_link_.end()) return;
   Peer* const peer = found->second;
   by_link_.erase(found);
   if (link != peer->out.link()) return peer->in.OnLinkDown();
   connecting_ -= peer->out.connecting() ? 1 : 0;
-  peer->out.OnLinkDown(unsent_frames, now_ms);
+  peer->out.OnLinkDown(now_ms);
   ScheduleTick(peer);
   audience_until_ms_ = 0;
   if (peer->out.wants_link(now_ms)) MakeReadyAndWake(peer);

@@ -43,7 +43,7 @@ class Relay {
   // ---- Events of links for publishing
   void OnFrame(LinkId link, const MessagePtr& frame, int64_t now_ms);
   void OnLinkUp(LinkId link, int64_t now_ms);
-  void OnLinkDown(LinkId link, size_t unsent_frames, int64_t now_ms);
+  void OnLinkDown(LinkId link, int64_t now_ms);
   void OnWritten(LinkId link);
 
   const RelayCounters& counters() const { return parts_.counters; }

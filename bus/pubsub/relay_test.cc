@@ -61,7 +61,6 @@ class PubSubNode : public LinkHandler {
       const bool same = std::ranges::count(shard, other) != 0;
       node.SetIdentity({.id = other->id, .shard_id = same ? "mine" : "another", .ip = "127.0.0.1"});
       node.bus_port = other->port;
-      if (other->legacy) node.capabilities = Capabilities::Of("skein 3");
     }
     topology->owner.fill(kNobody);
     topology->nodes[0].slots = slots;
@@ -84,7 +83,7 @@ class PubSubNode : public LinkHandler {
     for (const LinkView& view : links->View()) {
       if (view.closing) continue;
       links->Close(view.id, "test");
-      relay->OnLinkDown(view.id, 0, MonotonicMs());
+      relay->OnLinkDown(view.id, MonotonicMs());
     }
   }
   void Tick(int64_t ahead_ms = 0) { relay->Tick(MonotonicMs() + ahead_ms); }
@@ -104,11 +103,10 @@ class PubSubNode : public LinkHandler {
   }
   void OnPublishLinkWritten(LinkId link) override { relay->OnWritten(link); }
   void OnPublishLinkUp(LinkId link) override { relay->OnLinkUp(link, MonotonicMs()); }
-  void OnPublishLinkDown(LinkId link, size_t unsent) override { relay->OnLinkDown(link, unsent, MonotonicMs()); }
+  void OnPublishLinkDown(LinkId link) override { relay->OnLinkDown(link, MonotonicMs()); }
 
   const std::string id;
   uint16_t port;
-  bool legacy = false;           // in the view of others
   bool frozen = false;           // it ignores frames, so its links must be broken before it continues
   std::vector<SlotRange> slots;  // of its next topology
   size_t pongs = 0, up = 0;
@@ -212,28 +210,22 @@ TEST_P(RelayModes, BrokenLinksNeitherLoseNorRepeatMessages) {
 }
 
 TEST(Relay, LongMessagesAndChannelsTravelInParts) {
-  for (const bool legacy : {false, true}) {
-    LinksOptions small;
-    small.buffer_limit = 10'000;
-    PubSubPair pair({.peer_limit = 1 << 20}, small);
-    pair.b.legacy = legacy;
-    pair.a.Knows({&pair.b});
-    // A node of an earlier release gets everything.
-    ASSERT_TRUE(legacy || pair.b.Subscribe(kEverything));
-    std::string channel("ch\0annel", 8), text(3'000'001, 'x'), long_channel(100'000, 'c');
-    for (size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(i * 7919 >> 3);
-    pair.a.Publish({{false, "before", ""}, {true, "foreign", "shard"}});
-    pair.a.Publish(channel, text);
-    pair.a.Publish(long_channel, "");
-    pair.a.Publish("after", "y");
-    Texts expected{"before ", absl::StrCat(channel, " ", text), long_channel + " ", "after y"};
-    if (legacy) expected.erase(expected.begin() + 2);
-    ASSERT_TRUE(pair.AwaitHeard(expected.size()));
-    EXPECT_TRUE(pair.b.heard == expected);
-    EXPECT_EQ(pair.a.relay->counters().dropped, legacy ? 1u : 0u);
-    EXPECT_EQ(pair.b.links->counters().received[proto::BusMessage::kPublishrequest] == 0, legacy);
-    EXPECT_EQ(pair.b.relay->memory(), 0u);
-  }
+  LinksOptions small;
+  small.buffer_limit = 10'000;
+  PubSubPair pair({.peer_limit = 1 << 20}, small);
+  pair.a.Knows({&pair.b});
+  ASSERT_TRUE(pair.b.Subscribe(kEverything));
+  std::string channel("ch\0annel", 8), text(3'000'001, 'x'), long_channel(100'000, 'c');
+  for (size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(i * 7919 >> 3);
+  pair.a.Publish({{false, "before", ""}, {true, "foreign", "shard"}});
+  pair.a.Publish(channel, text);
+  pair.a.Publish(long_channel, "");
+  pair.a.Publish("after", "y");
+  Texts expected{"before ", absl::StrCat(channel, " ", text), long_channel + " ", "after y"};
+  ASSERT_TRUE(pair.AwaitHeard(expected.size()));
+  EXPECT_TRUE(pair.b.heard == expected);
+  EXPECT_EQ(pair.a.relay->counters().dropped, 0u);
+  EXPECT_EQ(pair.b.relay->memory(), 0u);
 }
 
 TEST(Relay, AMessageWithoutRoomAtTheReceiverIsReportedAsLost) {
@@ -503,7 +495,6 @@ TEST(Relay, InvalidFramesCloseTheLink) {
       [](auto* m) { m->mutable_publishbatch()->set_size(1), m->mutable_publishbatch()->set_messages("long"); },
       [](auto* m) { m->mutable_publishrequest()->set_stream(2); },
       [](auto* m) { m->mutable_publishrequest()->set_interest_version(99); },
-      [](auto* m) { m->mutable_publishpart()->set_message("x"); },
   };
   PubSubPair pair;
   LinkId link = kPublishLinks + 1;
@@ -523,7 +514,7 @@ TEST(Relay, InvalidFramesCloseTheLink) {
 TEST(Relay, AMessageOnALinkOfAnotherClassClosesIt) {
   PubSubPair pair;
   auto published = std::make_shared<proto::BusMessage>(), reply = std::make_shared<proto::BusMessage>();
-  published->mutable_publish()->set_channel("x");
+  published->mutable_publishbatch();
   reply->mutable_publishreply();
   const std::pair<LinkId, MessagePtr> wrong[] = {
       {1, published}, {kPublishLinks + 1, MakePing(1)}, {kPublishLinks + 3, reply}};

@@ -25,7 +25,7 @@ class NoLinks : public LinkHandler {
 MessagePtr FrameOf(uint8_t kind, std::string_view bytes) {
   auto frame = std::make_shared<proto::BusMessage>();
   google::protobuf::Message* const body = frame->GetReflection()->MutableMessage(
-      frame.get(), proto::BusMessage::descriptor()->FindFieldByNumber(proto::BusMessage::kPublish + kind % 6));
+      frame.get(), proto::BusMessage::descriptor()->FindFieldByNumber(proto::BusMessage::kPublishbatch + kind % 3));
   return body->ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ? frame : nullptr;
 }
 
@@ -41,7 +41,7 @@ void Run(std::string_view input, RelayParts* parts) {
     if (!frame->has_publishreply()) {
       if (!in.OnFrame(frame, now_ms)) in.SetLink(in.link() + 2);
     } else if (!out.OnReply(frame->publishreply(), now_ms)) {
-      out.OnLinkDown(0, now_ms);
+      out.OnLinkDown(now_ms);
       out.OnLinkUp(now_ms);
     }
     int64_t budget = 1 << 20;

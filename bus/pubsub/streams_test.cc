@@ -69,7 +69,7 @@ struct VirtualStream {
     Run();
   }
   void BreakLink() {
-    if (out.link() != 0) out.OnLinkDown(0, now_ms);
+    if (out.link() != 0) out.OnLinkDown(now_ms);
     in->OnLinkDown();
   }
   // Passes frames on until both ends are silent.
@@ -80,7 +80,7 @@ struct VirtualStream {
       out.Pump(now_ms, &budget);
       in->Update(now_ms);
       for (; out.link() != 0 && !forward.stalled && !forward.frames.empty(); moved = true) {
-        EXPECT_TRUE(in->OnFrame(AsUnderstood(forward.Take()), now_ms));
+        EXPECT_TRUE(in->OnFrame(forward.Take(), now_ms));
       }
       for (; out.link() != 0 && !back.stalled && !back.frames.empty(); moved = true) {
         EXPECT_TRUE(out.OnReply(back.Take()->publishreply(), now_ms));
@@ -99,17 +99,6 @@ struct VirtualStream {
     out.OnLinkUp(now_ms);
     in->SetLink(2);
   }
-  MessagePtr AsUnderstood(const MessagePtr& frame) const {
-    if (!ignores_new_fields) return frame;
-    auto older = std::make_shared<proto::BusMessage>(*frame);
-    if (older->has_publishbatch()) {
-      older->mutable_publishbatch()->clear_age_ms();
-    } else {
-      older->mutable_publishrequest()->clear_watch();
-      older->mutable_publishrequest()->clear_past_only();
-    }
-    return older;
-  }
 
   Exchange exchange;  // of the receiver
   FrameQueue forward, back;
@@ -117,7 +106,6 @@ struct VirtualStream {
   TopologyNode node;
   OutboundStream out{&sender, 1};
   std::unique_ptr<InboundStream> in = std::make_unique<InboundStream>(&receiver);
-  bool ignores_new_fields = false;  // as release 0.4.0 does
   int64_t now_ms = exchange.created_ms() + 1000;
   uint64_t parcels = 0;
   int published = 0;
@@ -258,9 +246,6 @@ TEST(VirtualStream, DeliversOnceAndInOrderDespiteStallsAndBrokenLinks) {
   for (uint32_t seed = 0; seed < 40; ++seed) {
     std::mt19937 random(seed);
     VirtualStream stream;
-    // Some receivers are of release 0.4.0, and after a rollback the publisher may not know that yet.
-    stream.ignores_new_fields = seed % 4 == 0;
-    if (seed % 8 == 0) stream.node.capabilities = Capabilities::Of("skein 4");
     stream.out.SetNode(stream.node, /*same_shard=*/false);
     const std::vector<int> due = RunRandomPubSubLoad(random, &stream);
     stream.forward.stalled = stream.back.stalled = false;

@@ -71,7 +71,7 @@ class Acceptor final : public Configurations {
     Ballot promised = {}, accepted = {};
     ConfigurationPtr value = nullptr;
     uint64_t committed = 0;
-    bool admitted = false;  // kept here, because release 0.2.0 drops the tokens from a configuration
+    bool admitted = false;  // whether a configuration has listed this voter's token
   };
 
   void Index(const ConfigurationPtr& newest);

@@ -137,7 +137,7 @@ void Candidate::Found(Configuration first, const Member& self) {
   against_ = {};
   first.members = {self};
   first.voters.clear();
-  first.voters = ChooseVoters(first, cluster_->EligibleVoters(), cluster_->VoterLimit());
+  first.voters = ChooseVoters(first, cluster_->EligibleVoters());
   first.admitted = cluster_->TokensOf(first.voters);
   first.ended = false;
   consensus_->Withdraw();

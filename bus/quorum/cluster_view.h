@@ -56,15 +56,11 @@ class ClusterView {
   virtual bool HasNodes(const NodeId& group) const = 0;
   // The nodes that say that they belong to `group`.
   virtual std::vector<NodeId> NodesOf(const NodeId& group) const = 0;
-  // Whether `node` is known and runs a release with rules 13 and 14.
-  virtual bool ChecksCopies(const NodeId& node) const = 0;
   // The tokens that those of `voters` which were once restored have announced.
   virtual std::vector<uint64_t> TokensOf(const std::vector<NodeId>& voters) const = 0;
   // Whether the primary of `configuration` has announced that it is the primary in this term.
   virtual bool Announced(const Configuration& configuration) const = 0;
   virtual std::vector<EligibleNode> EligibleVoters() const = 0;
-  // The most voters that every known node supports.
-  virtual size_t VoterLimit() const = 0;
   virtual uint64_t MaxEpoch() const = 0;
   // An epoch of at least `least` for `group`. Groups that have lost their primaries together get different ones.
   virtual uint64_t DistinctEpoch(const NodeId& group, uint64_t least) const = 0;

@@ -24,6 +24,20 @@ TEST(Configuration, SurvivesEncoding) {
   EXPECT_EQ(*Decode(encoded), WithTransfer());
 }
 
+TEST(Configuration, ManyVotersAreReadFromEitherFormAlone) {
+  const Configuration many = FirstConfiguration(kMaxVoters);
+  proto::GroupConfiguration stored, plain;
+  Encode(many, &stored);
+  Encode(many, &plain);
+  stored.clear_all_voters();
+  plain.clear_voters();
+  plain.mutable_members()->DeleteSubrange(static_cast<int>(many.members.size()), kMaxVoters);
+  for (const proto::GroupConfiguration& encoded : {stored, plain}) {
+    ASSERT_NE(Decode(encoded), nullptr);
+    EXPECT_EQ(*Decode(encoded), many);
+  }
+}
+
 TEST(Configuration, ManyVotersAreEncodedWithinTheLimitsOfTheLastRelease) {
   proto::GroupConfiguration encoded;
   Encode(FirstConfiguration(kMaxVoters), &encoded);

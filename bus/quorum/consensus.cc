@@ -57,7 +57,7 @@ void Consensus::ShareCommitted(const ConfigurationPtr& configuration, uint64_t o
   shared_ = offset;
   shared_ms_ = cluster_->now_ms();
   for (const NodeId& voter : configuration->voters) {
-    if (cluster_->ChecksCopies(voter)) outbox_.push_back({voter, {proto::Paxos::DECIDED, configuration}});
+    outbox_.push_back({voter, {proto::Paxos::DECIDED, configuration}});
   }
 }
 

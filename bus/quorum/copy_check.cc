@@ -98,7 +98,7 @@ std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& s
   if (queries) {
     next_query_ms_ = now + kQueryEveryMs;
     peers_ = cluster_->NodesOf(group_);
-    std::erase_if(peers_, [&](const NodeId& node) { return node == self || !cluster_->ChecksCopies(node); });
+    std::erase(peers_, self);
   }
   std::erase_if(answers_, [&](const auto& entry) {
     return now - entry.second.at_ms > cluster_->timeout_ms() || !cluster_->InGroup(entry.first, group_);

@@ -90,9 +90,8 @@ bool Leader::AwaitsSettledCluster(const std::vector<EligibleNode>& nodes) {
 void Leader::ProposeVoters(Configuration* next) {
   std::vector<EligibleNode> nodes = cluster_->EligibleVoters();
   next_voters_ms_ = cluster_->now_ms() + std::max(kVotersEveryMs, kVotersEveryMsPerNode * std::ssize(nodes));
-  const size_t limit = cluster_->VoterLimit();
   const bool postponed = PostponesVoters() || (AwaitsSettledCluster(nodes) && next->members == saved_->members);
-  if (!postponed || next->voters.size() > limit) next->voters = ChooseVoters(*next, std::move(nodes), limit);
+  if (!postponed) next->voters = ChooseVoters(*next, std::move(nodes));
   next->admitted = cluster_->TokensOf(next->voters);
 }
 

@@ -17,7 +17,7 @@ struct Ballot {
   uint64_t proposer = 0;  // random for each Proposer, so that no ballot is used twice, even after a restart
   auto operator<=>(const Ballot&) const = default;
 
-  // Within a round, a lower rank wins. Release 0.3.0 sends a random one.
+  // Within a round, a lower rank wins.
   static Ballot First(uint8_t rank, uint64_t random) { return {1, uint64_t{0xffu - rank} << 56 | random >> 8}; }
   uint8_t rank() const { return static_cast<uint8_t>(0xffu - (proposer >> 56)); }
 };

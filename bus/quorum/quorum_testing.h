@@ -66,11 +66,9 @@ struct FakeCluster final : ClusterView {
   bool InGroup(const NodeId&, const NodeId&) const override { return true; }
   bool HasNodes(const NodeId&) const override { return true; }
   std::vector<NodeId> NodesOf(const NodeId&) const override { return {Id(1), Id(2), Id(3)}; }
-  bool ChecksCopies(const NodeId&) const override { return true; }
   std::vector<uint64_t> TokensOf(const std::vector<NodeId>&) const override { return {}; }
   bool Announced(const Configuration&) const override { return true; }
   std::vector<EligibleNode> EligibleVoters() const override { return eligible; }
-  size_t VoterLimit() const override { return kMaxVoters; }
   uint64_t MaxEpoch() const override { return 1; }
   uint64_t DistinctEpoch(const NodeId&, uint64_t least) const override { return least; }
   uint64_t OwnerEpoch(uint16_t) const override { return 1; }

@@ -80,15 +80,14 @@ size_t BestVoterCount(std::span<const EligibleNode> spread) {
 
 // A suspected node may only be paused, so it keeps its vote if `chosen` would otherwise depend on one zone or host. Of
 // the sets that avoid this, the one with the most running voters beyond a majority is returned.
-std::vector<EligibleNode> KeepSpread(std::vector<EligibleNode> chosen, const std::vector<EligibleNode>& nodes,
-                                     size_t limit) {
+std::vector<EligibleNode> KeepSpread(std::vector<EligibleNode> chosen, const std::vector<EligibleNode>& nodes) {
   if (std::ranges::none_of(nodes, &EligibleNode::suspected)) return chosen;
   const std::pair<bool, bool> without_suspects = Weakness(chosen);
   if (!without_suspects.first && !without_suspects.second) return chosen;
   const auto spare = [](const std::vector<EligibleNode>& voters) {
     return std::ranges::count(voters, false, &EligibleNode::suspected) - (std::ssize(voters) / 2 + 1);
   };
-  for (size_t count = kFewestVoters; count <= std::min(limit, nodes.size()); count += 2) {
+  for (size_t count = kFewestVoters; count <= std::min(kMaxVoters, nodes.size()); count += 2) {
     std::vector<EligibleNode> other = Spread(nodes, count, count / 2);
     if (spare(other) < 0 || Weakness(other) >= without_suspects) continue;
     if (std::pair(Weakness(other), -spare(other)) < std::pair(Weakness(chosen), -spare(chosen)))
@@ -99,7 +98,7 @@ std::vector<EligibleNode> KeepSpread(std::vector<EligibleNode> chosen, const std
 
 }  // namespace
 
-std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector<EligibleNode> nodes, size_t limit) {
+std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector<EligibleNode> nodes) {
   std::erase_if(nodes, [&](const EligibleNode& node) {
     return (!node.connected || node.suspected) && !configuration.HasVoter(node.id);
   });
@@ -109,7 +108,7 @@ std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector
     return {primary ? configuration.primary : Spread(nodes, 1).front().id};
   }
   const size_t running = static_cast<size_t>(std::ranges::count(nodes, false, &EligibleNode::suspected));
-  std::vector<EligibleNode> chosen = Spread(nodes, std::clamp(running, kFewestVoters, limit));
+  std::vector<EligibleNode> chosen = Spread(nodes, std::clamp(running, kFewestVoters, kMaxVoters));
   const size_t count = BestVoterCount(chosen);
   if (count < configuration.voters.size()) {
     // Nodes that fail together are not suspected at the same moment, and must not end up as the majority.
@@ -117,7 +116,7 @@ std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector
     chosen = Spread(nodes, count);
   }
   chosen.resize(count);
-  chosen = KeepSpread(std::move(chosen), nodes, limit);
+  chosen = KeepSpread(std::move(chosen), nodes);
   std::vector<NodeId> voters(chosen.size());
   std::ranges::transform(chosen, voters.begin(), &EligibleNode::id);
   std::ranges::sort(voters);

@@ -16,7 +16,7 @@ std::vector<EligibleNode> Running(int count) {
 }
 
 std::vector<NodeId> Choose(const Configuration& configuration, const std::vector<EligibleNode>& nodes) {
-  return ChooseVoters(configuration, nodes, kMaxVoters);
+  return ChooseVoters(configuration, nodes);
 }
 
 TEST(ChooseVoters, TheirNumberDependsOnTheCluster) {
@@ -24,7 +24,6 @@ TEST(ChooseVoters, TheirNumberDependsOnTheCluster) {
     EXPECT_EQ(Choose(FirstConfiguration(0), Running(nodes)).size(), voters) << nodes << " nodes";
   }
   EXPECT_EQ(Choose(FirstConfiguration(0), Running(2)), std::vector{Id(1)});
-  EXPECT_EQ(ChooseVoters(FirstConfiguration(11), Running(40), kMaxLegacyVoters).size(), 5u);
 }
 
 TEST(ChooseVoters, ASmallerSetKeepsTheConnectedVoters) {

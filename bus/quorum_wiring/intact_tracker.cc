@@ -50,9 +50,7 @@ IntactHistory IntactTracker::Announcement(const IntactHistory& saved) const {
 IntactHistory IntactTracker::Of(const Node* primary) const {
   if (primary == nullptr || newest_ == nullptr || newest_->ended || doubts_) return {};
   const Record& record = primary->record();
-  // Release 0.4.0 leaves the announcement in its record without checking it.
-  const bool repeated =
-      record.capabilities.Has(Capability::kFitness) && record.primary() && record.elected_epoch == elected_epoch_;
+  const bool repeated = record.primary() && record.elected_epoch == elected_epoch_;
   return record.intact_history.term == newest_->term || repeated ? record.intact_history : IntactHistory();
 }
 

@@ -11,7 +11,6 @@ QuorumCensus::QuorumCensus(const NodeTable& table, const quorum::Acceptor& group
     const auto note = [&](std::string& name) {
       if (name.empty()) name = Name(*node);
     };
-    if (!record.knows_quorum) note(old_release_);
     if (!node->fail) note(record.wants_quorum ? with_ : without_);
     if (!node->owner()) continue;
     const bool governed = Governed(groups, record.shard_id);
@@ -30,7 +29,6 @@ std::string QuorumCensus::WaitingFor() const {
     return absl::StrCat("the shard of ", governed_owner_, " must end its migrations and reach a majority");
   }
   if (state() != QuorumState::kStarting) return "";
-  if (!old_release_.empty()) return absl::StrCat("node ", old_release_, reasons::kOldRelease);
   if (!without_.empty()) return absl::StrCat("node ", without_, " does not have write-commit quorum");
   if (other_owner_.empty()) return "no slots are assigned";
   return absl::StrCat("primary ", other_owner_, " must end its migrations and reach a majority");

@@ -17,7 +17,7 @@ class QuorumCensus {
   QuorumCensus(const NodeTable& table, const quorum::Acceptor& groups);
 
   // Whether a primary that has the setting may create its group's first configuration.
-  bool may_found() const { return old_release_.empty() && (without_.empty() || (governed_ != 0 && !with_.empty())); }
+  bool may_found() const { return without_.empty() || (governed_ != 0 && !with_.empty()); }
   // No running node has the setting.
   bool may_end() const { return with_.empty(); }
   bool any_governed() const { return governed_ != 0; }
@@ -28,7 +28,7 @@ class QuorumCensus {
  private:
   uint32_t governed_ = 0;  // owners of slots
   // The name of one such node each, or "".
-  std::string old_release_, with_, without_, governed_owner_, other_owner_;
+  std::string with_, without_, governed_owner_, other_owner_;
 };
 
 }  // namespace skein::bus

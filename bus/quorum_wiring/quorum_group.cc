@@ -105,16 +105,14 @@ void QuorumGroup::OnQuery(const Node& from) {
   if (std::ranges::count(querying_, from.id()) == 0) querying_.push_back(from.id());
 }
 
-void QuorumGroup::AnswerQueries(const CopyReport& report, bool healthy) {
+void QuorumGroup::AnswerQueries(const CopyReport& report) {
   if (querying_.empty()) return;
   auto message = std::make_shared<proto::BusMessage>();
   const uint64_t term = leader_.has_value() ? leader_->saved().term : 0;
   Encode(quorum::CopyState{self().copy, term, check_.shortened(), report.logs}, message->mutable_copy_state());
   for (const NodeId& id : std::exchange(querying_, {})) {
     const Node* const to = parts_.table->Find(id);
-    // An earlier release would wait for ever for records that a stalled data plane cannot send.
-    if (to != nullptr && (healthy || to->record().capabilities.Has(Capability::kFitness)))
-      parts_.out->SendTo(*to, message);
+    if (to != nullptr) parts_.out->SendTo(*to, message);
   }
 }
 

@@ -56,7 +56,7 @@ class QuorumGroup {
   void OnReport(const DataPlaneEvent& event);
   // A query is answered with the next report, so that the answer is not older than the sender's process.
   void OnQuery(const Node& from);
-  void AnswerQueries(const CopyReport& report, bool healthy);
+  void AnswerQueries(const CopyReport& report);
   // Discards all state about the former group if this node has joined another group.
   void NoteGroup();
   // Brings the node's record, role and slots in line with the newest configuration.

@@ -141,7 +141,7 @@ void QuorumMode::OnDataPlane(const DataPlaneEvent& event) {
   read_probes_.OnReport(event.copies);
   fitness_.OnReport(event);
   stalled_flows_.OnReport(event);
-  group_.AnswerQueries(event.copies, event.healthy);
+  group_.AnswerQueries(event.copies);
   restart_.OnReport(event.copies);
 }
 

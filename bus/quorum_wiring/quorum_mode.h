@@ -15,7 +15,6 @@
 #include "bus/quorum/consensus.h"
 #include "bus/quorum_wiring/fitness.h"
 #include "bus/quorum_wiring/liveness.h"
-#include "bus/quorum_wiring/quorum_admission.h"
 #include "bus/quorum_wiring/quorum_census.h"
 #include "bus/quorum_wiring/quorum_commands.h"
 #include "bus/quorum_wiring/quorum_failover.h"
@@ -97,7 +96,6 @@ class QuorumMode final : public OwnershipProtocol {
   const quorum::Acceptor& groups() const { return consensus_.groups(); }
   // The mode is configured here, or some group has used it.
   bool in_use() const { return parts_.options->quorum || !groups().empty(); }
-  const AdmissionPolicy& admission() const { return admission_; }
   bool governed() const { return in_use() && group_.governed(); }
   // Whether the configuration alone decides if this primary serves, so that it needs no lease.
   bool replaces_lease() const;
@@ -137,7 +135,6 @@ class QuorumMode final : public OwnershipProtocol {
   const QuorumView view_;
   quorum::Consensus consensus_;
   QuorumCensus census_;
-  const QuorumAdmission admission_{&consensus_.groups(), &census_};
   QuorumGroup group_;
   QuorumFailover failover_;
   QuorumCommands commands_;

@@ -81,11 +81,6 @@ std::vector<NodeId> QuorumView::NodesOf(const NodeId& group) const {
   return nodes;
 }
 
-bool QuorumView::ChecksCopies(const NodeId& id) const {
-  const Node* const node = table_->Find(id);
-  return node != nullptr && node->record().capabilities.Has(Capability::kCopyChecks);
-}
-
 std::vector<uint64_t> QuorumView::TokensOf(const std::vector<NodeId>& voters) const {
   std::vector<uint64_t> tokens;
   for (const NodeId& id : voters) {
@@ -109,8 +104,7 @@ std::vector<quorum::EligibleNode> QuorumView::EligibleVoters() const {
     const Node* const primary = record.primary() ? node.get() : table_->PrimaryOf(*node);
     const bool drained =
         primary != nullptr && primary->record().stage == GroupStage::kDraining && primary->record().claims.empty();
-    if (!record.knows_quorum || record.leaving || drained) continue;
-    // Only the setting proves that it has not been downgraded: earlier releases keep fields that they do not know.
+    if (record.leaving || drained) continue;
     const bool connected = node->self || (record.wants_quorum && node->out.state == OutLink::kBound);
     nodes.push_back({.id = node->id(),
                      .location = node->location(),
@@ -120,11 +114,6 @@ std::vector<quorum::EligibleNode> QuorumView::EligibleVoters() const {
                      .witness = record.witness});
   }
   return nodes;
-}
-
-size_t QuorumView::VoterLimit() const {
-  const auto upgraded = [](const auto& node) { return node->record().capabilities.Has(Capability::kCopyChecks); };
-  return std::ranges::all_of(table_->all(), upgraded) ? quorum::kMaxVoters : quorum::kMaxLegacyVoters;
 }
 
 // Each of n such groups uses its own remainder modulo n. Primaries count before they are suspected and after they are

@@ -39,11 +39,9 @@ class QuorumView final : public quorum::ClusterView {
   bool InGroup(const NodeId& node, const NodeId& group) const override;
   bool HasNodes(const NodeId& group) const override;
   std::vector<NodeId> NodesOf(const NodeId& group) const override;
-  bool ChecksCopies(const NodeId& node) const override;
   std::vector<uint64_t> TokensOf(const std::vector<NodeId>& voters) const override;
   bool Announced(const quorum::Configuration& configuration) const override;
   std::vector<quorum::EligibleNode> EligibleVoters() const override;
-  size_t VoterLimit() const override;
   uint64_t MaxEpoch() const override { return epochs_->Max(); }
   uint64_t DistinctEpoch(const NodeId& group, uint64_t least) const override;
   uint64_t OwnerEpoch(uint16_t slot) const override;

@@ -18,7 +18,7 @@ std::vector<const Node*> Reachability::ChooseTesters(const quorum::Configuration
   std::vector<const Node*> testers;
   const auto add = [&](const NodeId& id) {
     const Node* const node = table_->Find(id);
-    if (node == nullptr || node->self || !node->record().capabilities.Has(Capability::kFitness)) return;
+    if (node == nullptr || node->self) return;
     if (std::ranges::count(testers, node) == 0) testers.push_back(node);
   };
   add(configuration.primary);
@@ -38,7 +38,7 @@ void Reachability::Require(const quorum::Configuration& configuration, int64_t s
 void Reachability::BeginRound(const quorum::Configuration& configuration) {
   const int64_t now = clock_.now();
   std::vector<const Node*> testers = ChooseTesters(configuration);
-  // Nodes of earlier releases cannot be asked, which must not count against this one.
+  // Having nobody to ask must not count against this node.
   if (testers.empty()) return OnContact(now);
   std::erase_if(testers, [&](const Node* node) {
     return node->link() == 0 || liveness_->ResponseOf(*node) == quorum::Response::kNone;

@@ -48,9 +48,6 @@ bool ShardRestart::Tend() {
     return notice.loss.term() != newest->term || notice.loss.number() != newest->version.number ||
            now - notice.at_ms > parts_.view->timeout_ms();
   });
-  // An older voter would go on demanding the committed offset of the lost data.
-  const auto upgraded = [](const auto& node) { return node->record().capabilities.Has(Capability::kMemoryCopies); };
-  if (!std::ranges::all_of(parts_.table->all(), upgraded)) return false;
 
   const std::vector<NodeId> nodes = parts_.view->NodesOf(newest->group);
   Announce(*newest, nodes);

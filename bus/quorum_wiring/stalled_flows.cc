@@ -52,7 +52,7 @@ void StalledFlows::RemindReplicas(const quorum::Configuration& saved, const Copy
 void StalledFlows::Remind(const NodeId& replica, bool connected, const std::vector<uint64_t>& confirmed) {
   const Node* const to = table_->Find(replica);
   const auto before = confirmed_.find(replica);
-  if (to == nullptr || to->self || !to->record().capabilities.Has(Capability::kFitness) || before == confirmed_.end() ||
+  if (to == nullptr || to->self || before == confirmed_.end() ||
       liveness_->ResponseOf(*to) == quorum::Response::kNone) {
     return;
   }

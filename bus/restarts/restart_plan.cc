@@ -36,7 +36,7 @@ Nodes UpcomingVoters(const Cluster& cluster) {
   }
   Nodes voters;
   if (eligible.size() < 3) return voters;  // each primary is then its own voter
-  for (const NodeId& id : quorum::ChooseVoters({}, std::move(eligible), quorum::kMaxVoters)) {
+  for (const NodeId& id : quorum::ChooseVoters({}, std::move(eligible))) {
     voters.push_back(indexes.at(id));
   }
   return voters;

@@ -311,7 +311,7 @@ class BusThread : public Bus, private LinkHandler {
   void OnPublished(LinkId link, MessagePtr message) override { relay_->OnFrame(link, message, MonotonicMs()); }
   void OnPublishLinkWritten(LinkId link) override { relay_->OnWritten(link); }
   void OnPublishLinkUp(LinkId link) override { relay_->OnLinkUp(link, MonotonicMs()); }
-  void OnPublishLinkDown(LinkId link, size_t unsent) override { relay_->OnLinkDown(link, unsent, MonotonicMs()); }
+  void OnPublishLinkDown(LinkId link) override { relay_->OnLinkDown(link, MonotonicMs()); }
   void OnRemarkableClose(std::string text) override { events_.Add(EventKind::kClose, std::move(text), UnixMs()); }
 
   void OnPersisted(const std::vector<uint64_t>& ids, const absl::Status& status) {

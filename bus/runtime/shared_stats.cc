@@ -12,7 +12,8 @@ SharedStats::SharedStats() {
     kinds_.push_back(kind);
     stats_.messages.push_back({MessageKindName(kind), 0, 0});
   }
-  stats_.messages.push_back({"unknown", 0, 0});
+  // The first two count the messages inside batches.
+  for (const char* name : {"publish", "publishshard", "unknown"}) stats_.messages.push_back({name, 0, 0});
 }
 
 void SharedStats::Update(const Links& links, const RelayCounters& publishing, const EngineStats& engine,
@@ -22,11 +23,10 @@ void SharedStats::Update(const Links& links, const RelayCounters& publishing, co
   for (size_t i = 0; i < kinds_.size(); ++i) {
     stats_.messages[i].sent = counters.sent[kinds_[i]];
     stats_.messages[i].received = counters.received[kinds_[i]];
-    // These two also count the messages in batches.
-    const bool sharded = kinds_[i] == proto::BusMessage::kPublishshard;
-    if (!sharded && kinds_[i] != proto::BusMessage::kPublish) continue;
-    stats_.messages[i].sent += publishing.sent[sharded ? 1 : 0];
-    stats_.messages[i].received += publishing.received[sharded ? 1 : 0];
+  }
+  for (const size_t sharded : {0, 1}) {
+    stats_.messages[kinds_.size() + sharded].sent = publishing.sent[sharded];
+    stats_.messages[kinds_.size() + sharded].received = publishing.received[sharded];
   }
   stats_.messages.back().received = counters.unknown_received;
   stats_.bytes_sent = counters.bytes_sent;

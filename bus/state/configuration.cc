@@ -10,10 +10,10 @@
 namespace skein::bus::quorum {
 namespace {
 
-// Release 0.2.0 refuses a record or state file that lists more than five voters, and drops unknown fields when it
-// encodes a configuration again. To allow a rollback, a larger set is therefore stored among the members, with this
-// copy ID (real ones are odd) and reversed node IDs. The list of voters then names one node that does not exist, so
-// that release preserves the configuration, but neither votes nor reaches a majority in it.
+// Stored configurations and release 0.5.0 have at most five entries in `voters`. A larger set is stored among the
+// members, with this copy ID (real ones are odd) and reversed node IDs, and `voters` then has only a placeholder.
+// Such a set is also written to `all_voters`, so that the next release can stop writing the other form.
+constexpr size_t kMaxListedVoters = 5;
 constexpr uint64_t kVoterCopy = 2;
 constexpr char kPlaceholderVoter[] = "voters among members";
 
@@ -23,7 +23,7 @@ std::string Reversed(std::string bytes) {
 }
 
 void EncodeVoters(const std::vector<NodeId>& voters, proto::GroupConfiguration* out) {
-  if (voters.size() <= kMaxLegacyVoters) {
+  if (voters.size() <= kMaxListedVoters) {
     for (const NodeId& voter : voters) out->add_voters(voter.Bytes());
     return;
   }
@@ -32,6 +32,7 @@ void EncodeVoters(const std::vector<NodeId>& voters, proto::GroupConfiguration* 
     proto::GroupConfiguration::Member* const added = out->add_members();
     added->set_node(Reversed(voter.Bytes()));
     added->set_copy(kVoterCopy);
+    out->add_all_voters(voter.Bytes());
   }
 }
 
@@ -62,8 +63,8 @@ bool DecodeTransfer(const proto::GroupConfiguration::Transfer& in, Transfer* out
 
 bool DecodeLists(const proto::GroupConfiguration& in, Configuration* out) {
   if (std::cmp_greater(in.members_size(), kMaxMembers + kMaxVoters) ||
-      std::cmp_greater(in.voters_size(), kMaxLegacyVoters) || std::cmp_greater(in.transfers_size(), kMaxTransfers) ||
-      std::cmp_greater(in.admitted_size(), kMaxVoters)) {
+      std::cmp_greater(in.voters_size(), kMaxListedVoters) || std::cmp_greater(in.transfers_size(), kMaxTransfers) ||
+      std::cmp_greater(in.admitted_size(), kMaxVoters) || std::cmp_greater(in.all_voters_size(), kMaxVoters)) {
     return false;
   }
   out->admitted.assign(in.admitted().begin(), in.admitted().end());
@@ -76,8 +77,10 @@ bool DecodeLists(const proto::GroupConfiguration& in, Configuration* out) {
     out->members.push_back({NodeId(), member.copy()});
     if (!DecodeId(member.node(), &out->members.back().node) || member.copy() == 0) return false;
   }
-  for (const std::string& voter : in.voters()) {
-    if (!among_members && !DecodeId(voter, &out->voters.emplace_back())) return false;
+  if (!among_members) {
+    for (const std::string& voter : in.all_voters().empty() ? in.voters() : in.all_voters()) {
+      if (!DecodeId(voter, &out->voters.emplace_back())) return false;
+    }
   }
   if (out->members.size() > kMaxMembers || out->voters.size() > kMaxVoters) return false;
   for (const auto& transfer : in.transfers()) {

@@ -17,7 +17,6 @@ namespace skein::bus::quorum {
 
 inline constexpr size_t kMaxMembers = 65;  // a primary and as many replicas as it accepts
 inline constexpr size_t kMaxVoters = 11;
-inline constexpr size_t kMaxLegacyVoters = 5;  // release 0.2.0 takes no part in decisions with more voters
 
 struct Version {
   uint64_t generation = 0;  // the epoch at which the first configuration of this sequence was created

@@ -16,7 +16,7 @@ void WriteEntries(const PeersBySlot& peers, const proto::NodeRecord& record, Mig
   std::map<NodeId, SlotSet> by_peer;
   for (const auto& [slot, peer] : peers) by_peer[peer].set(slot);
   for (const auto& [peer, slots] : by_peer) {
-    // The other half is left for what an earlier release adds after a rollback.
+    // The other half is left for the fields that are written afterwards.
     if (record.ByteSizeLong() > kMaxRecordBytes / 2) break;
     proto::NodeRecord* const entry = entries->Add();
     entry->set_id(peer.Bytes());

@@ -37,16 +37,14 @@ void WriteTraits(const ReplicaTraits& traits, proto::View* view) {
 
 void ReadLocation(const proto::NodeRecord& in, Record* out) {
   out->zone = in.availability_zone();
-  out->machine = Capabilities::Of(in.software()).Has(Capability::kHosts) ? in.machine() : "";
+  out->machine = in.machine();
 }
 
 bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
-  out->knows_quorum = in.knows_quorum();
   out->wants_quorum = in.wants_quorum();
   out->founding = in.founding();
-  const bool checks_copies = Capabilities::Of(in.software()).Has(Capability::kCopyChecks);
-  out->voter_token = checks_copies ? in.voter_token() : 0;
-  out->witness = checks_copies && in.witness();
+  out->voter_token = in.voter_token();
+  out->witness = in.witness();
   if (std::cmp_less_equal(in.intact_from_size(), IntactHistory::kMaxLogs) &&
       std::cmp_less_equal(in.intact_epochs_size(), IntactHistory::kMaxEpochs)) {
     out->intact_history = {in.intact_term(),
@@ -57,7 +55,7 @@ bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
   out->configuration = quorum::Decode(in.configuration());
   if (out->configuration == nullptr) return false;
   if (out->configuration->group.bytes() == in.shard_id()) return true;
-  // An earlier release keeps this field when it changes its group.
+  // A stored record may still have the ended configuration of a former group.
   return std::exchange(out->configuration, nullptr)->ended;
 }
 
@@ -128,10 +126,10 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   out.name = in.name();
   ReadLocation(in, &out);
   out.capabilities = Capabilities::Of(in.software());
-  if (out.capabilities.Has(Capability::kSlotsInTransit)) out.unassigned_version = in.unassigned_version();
-  if (out.capabilities.Has(Capability::kMemberKeys)) out.member_key = in.member_key();
+  out.unassigned_version = in.unassigned_version();
+  out.member_key = in.member_key();
   ReadClientFields(in, &out);
-  if (in.has_may_form()) out.may_form = in.may_form();
+  out.may_form = in.may_form();
   out.brings_data = in.brings_data();
   out.identity = std::make_shared<const MemberIdentity>(MemberIdentity{out.id.Hex(), out.shard_id.Hex(), in.ip(),
                                                                        in.hostname(), out.zone, out.client, out.machine,
@@ -146,7 +144,6 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (out.primary()) out.stage = ToGroupStage(in.group_stage());
   out.leaving = in.leaving();
   out.cluster_restored = !in.cluster_id().empty() && in.restored_cluster() == in.cluster_id();
-  out.knows_transfers = in.knows_transfers();
   out.reserved_epoch = in.reserved_epoch();
   out.lease_ms = in.lease_ms();
   return out;

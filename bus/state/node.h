@@ -56,20 +56,19 @@ struct Record {
   bool no_failover = false;
   bool own_electorate = false;  // of a primary: itself and `witnesses` decide about it, nobody else
   std::vector<NodeId> witnesses;
-  ClusterId cluster;             // empty: none that has an id
-  std::optional<bool> may_form;  // see NodeRecord
+  ClusterId cluster;      // empty: none that has an id
+  bool may_form = false;  // see NodeRecord
   bool brings_data = false;
   GroupStage stage = GroupStage::kNone;
   bool leaving = false;
   bool cluster_restored = false;  // CLUSTER MARK-RESTORED
   bool witness = false;           // cluster-witness
-  bool knows_transfers = false;
   Transfers transfers;
   std::vector<MigratingSlots> migrating, importing;
-  std::optional<uint64_t> unassigned_version;  // see NodeRecord; not set by 0.3.0
+  uint64_t unassigned_version = 0;  // see NodeRecord
   uint64_t reserved_epoch = 0;
   uint32_t lease_ms = 0;  // see NodeRecord
-  bool knows_quorum = false, wants_quorum = false, founding = false;
+  bool wants_quorum = false, founding = false;
   Capabilities capabilities = Capabilities::Of("");
   IntactHistory intact_history;
   uint64_t voter_token = 0;

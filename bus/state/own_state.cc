@@ -41,6 +41,7 @@ void WriteAnnouncedOptions(const EngineOptions& options, proto::NodeRecord* reco
   record->set_databases(options.databases > 1 ? options.databases : 0);
   record->set_no_failover(options.no_failover);
   record->set_software(kSoftware);
+  // Release 0.5.0 reads these two.
   record->set_knows_transfers(true);
   record->set_knows_quorum(true);
   record->set_wants_quorum(options.quorum);

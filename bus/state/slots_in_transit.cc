@@ -7,9 +7,8 @@ namespace skein::bus {
 
 void SlotsInTransit::OnRecord(const NodeTable& table, const Node& known, const Record& record, int64_t until_ms) {
   const Record& before = known.record();
-  if (!record.unassigned_version.has_value()) return;
   // It may have claimed a slot in transit and deleted it, in versions that this node has missed.
-  if (*record.unassigned_version > before.version) return by_node_.clear();
+  if (record.unassigned_version > before.version) return by_node_.clear();
   if (before.claims.empty() || before.claims == record.claims) return;
   SlotSet released = ToSet(before.claims) & ~ToSet(record.claims);
   if (released.none()) return;

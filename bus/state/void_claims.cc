@@ -35,7 +35,7 @@ bool Succeeds(const Record& later, const Record& earlier) {
   if (newer != nullptr && !newer->ended && (newer->primary == later.id || newer->primary == earlier.id)) {
     return newer->primary != earlier.id;
   }
-  return later.elected_epoch > earlier.elected_epoch && later.lease_ms != 0 && earlier.lease_ms != 0;
+  return later.elected_epoch > earlier.elected_epoch;
 }
 
 VoidClaims::VoidClaims(const NodeTable& table, const Record& own) {

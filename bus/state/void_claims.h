@@ -14,8 +14,7 @@
 
 namespace skein::bus {
 
-// Whether `later` is in the replica group of `earlier` and was elected after it. False if either runs a release that
-// ranks claims by epoch alone: the two would then both give up their slots, or both keep them.
+// Whether `later` is in the replica group of `earlier` and was elected after it.
 bool Succeeds(const Record& later, const Record& earlier);
 
 // The void claims of other groups to this node's slots.

@@ -45,10 +45,7 @@ class Duplicates : public ::testing::Test {
   Peer peer_{1};
 };
 
-TEST_F(Duplicates, TheKnownProcessAndEarlierReleasesAreAcceptedAtOnce) {
-  EXPECT_TRUE(Greet(1));
-  EXPECT_TRUE(Greet(0));
-}
+TEST_F(Duplicates, TheKnownProcessIsAcceptedAtOnce) { EXPECT_TRUE(Greet(1)); }
 
 TEST_F(Duplicates, OnlyTheAnswerToALaterPingProvesThatBothAreRunning) {
   const uint64_t earlier = LastPing();

@@ -52,9 +52,7 @@ class Fuzz {
     rig_.Tick();
     rig_.PersistAll();
     rig_.Do(AddSlotsCommand{{{0, 99}}});
-    a_.record.set_knows_transfers(true);
     for (Peer* peer : {&a_, &b_}) {
-      peer->record.set_knows_quorum(true);
       peer->record.set_wants_quorum(Options(size).quorum);
     }
     rig_.Join(&a_);

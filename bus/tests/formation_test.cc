@@ -36,15 +36,14 @@ class FormationTest : public testing::Test {
     return options;
   }
 
-  // `may_form`: none: a release that does not say.
-  Peer* Add(const std::string& zone, std::optional<bool> may_form = true, bool lesser = false) {
+  Peer* Add(const std::string& zone, bool may_form = true, bool lesser = false) {
     const std::string after = peers_.empty() || lesser ? me_ : peers_.back()->hex();
     std::unique_ptr<Peer> peer;
     do {
       peer = std::make_unique<Peer>(++seed_, "10.1.1." + std::to_string(peers_.size() + 1));
     } while (lesser ? peer->hex() > me_ : peer->hex() < after);
     peer->record.set_availability_zone(zone);
-    if (may_form.has_value()) peer->record.set_may_form(*may_form);
+    peer->record.set_may_form(may_form);
     peer->fresh = true;
     rig_.Join(peer.get());
     peers_.push_back(std::move(peer));
@@ -102,12 +101,6 @@ TEST_F(FormationTest, OneThatSaysItTakesNoPartDoesNotCount) {
   EXPECT_EQ(Proposed().size(), 4u);
 }
 
-TEST_F(FormationTest, OneThatDoesNotSayIsWaitedFor) {
-  Add("", std::nullopt, /*lesser=*/true);
-  for (int i = 0; i < 3; ++i) Add("b");
-  EXPECT_TRUE(Proposed().empty()) << "the one with the least id proposes";
-}
-
 TEST_F(FormationTest, ItSaysWhatItIsWaitingFor) {
   const auto waits_for = [&](const std::string& text) {
     rig_.Run(1100);
@@ -160,13 +153,10 @@ TEST_F(FormationTest, APlanFor2000NodesIsPassedOnToAFewAtATime) {
   EXPECT_EQ(rig_.topology().me().slot_count, kSlots / kPrimaries);
 }
 
-TEST(Machine, CountsOnlyFromAReleaseThatKeepsItCurrent) {
+TEST(Machine, IsReadUnlessItHasAControlCharacter) {
   Peer peer(1);
   peer.record.set_machine("rack-1");
-  peer.record.set_software(kSoftware);
   EXPECT_EQ(ReadRecord(peer.record.SerializeAsString())->machine, "rack-1");
-  peer.record.set_software("skein 3");
-  EXPECT_EQ(ReadRecord(peer.record.SerializeAsString())->machine, "");
   peer.record.set_machine("a\nb");
   EXPECT_FALSE(ReadRecord(peer.record.SerializeAsString()).ok());
 }

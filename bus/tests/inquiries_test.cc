@@ -69,7 +69,6 @@ TEST(Inquiries, OnlyWhoWasAskedAnswers) {
   EXPECT_EQ(pair.rig.ReplyTo(request)->kind, OperatorReply::Kind::kError);
 }
 
-// A node of an older version counts the question as a message that it does not know.
 TEST(Inquiries, WhoNeverAnswersLeavesAGap) {
   Pair pair;
   const uint64_t request = pair.rig.Command(InquireCommand{pair.peer.hex()});

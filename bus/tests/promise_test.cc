@@ -292,6 +292,7 @@ TEST(Promise, AWinIsOpenUntilTheDiskKnowsThatItIsLost) {
     ASSERT_TRUE(k.Won());
     k.r.record.clear_primary_id();
     k.r.Claim(0, 4999, epoch + 10);
+    k.r.record.set_elected_epoch(epoch + 10);
     k.rig.SendRecord(k.b, k.r);
     if (written) k.rig.PersistAll();
     k.rig.ApplyTopology();

@@ -73,7 +73,6 @@ TEST_F(Reassignment, AKnownOwnerIsNotOutranked) {
 }
 
 TEST_F(Reassignment, TheTargetOfASlotInTransitIsNotOutranked) {
-  former_.record.set_software(kSoftware);
   LearnOfFormerOwner();
   former_.record.clear_slot_ranges();
   former_.record.set_version(former_.record.version() + 1);

@@ -29,6 +29,7 @@ struct Peer {
     record.set_ip(ip);
     record.set_port(7000);
     record.set_bus_port(17000);
+    record.set_software(kSoftware);
   }
   std::string id() const { return record.id(); }
   std::string hex() const { return NodeId::FromBytes(record.id())->Hex(); }

@@ -20,7 +20,6 @@ std::string NameBytes(char name) { return std::string(20, name); }
 struct Side : Group {
   Side() : Group(kOwner) {
     for (Peer* peer : {&a, &b, &r, &s}) {
-      peer->record.set_knows_transfers(true);
       Tell(peer);
     }
   }
@@ -87,7 +86,6 @@ TEST(Transfers, Refusals) {
   EXPECT_PRED2(Has, t.Say(kExpect, t.a, {0, 16384}), "ERR Invalid");
   EXPECT_PRED2(Has, t.Say(kExpect, Peer(77), kOfA), "TRYAGAIN Unknown node");
   EXPECT_PRED2(Has, t.Say(kExpect, t.r, kOfA), "not the primary of another shard");
-  EXPECT_PRED2(Has, t.Say(kExpect, t.c, {10000, 10000}), "a release without atomic migration");
   EXPECT_PRED2(Has, t.Say(kExpect, t.b, kOfA), "TRYAGAIN slot 0 does not belong");
   EXPECT_PRED2(Has, t.Say(kGive, t.a, kOurs), "does not show that the target expects");
   ASSERT_EQ(t.Say(kExpect, t.a, kOfA), "OK");

@@ -295,6 +295,7 @@ TEST(VotingRight, IsYieldedByWhoHasItAlone) {
     s.record.set_shard_id(k.a.record.shard_id());
     k.rig.Join(&s);
     s.Claim(0, 4999, 60);
+    s.record.set_elected_epoch(60);
     k.rig.SendRecord(k.b, s);
     k.rig.ApplyTopology();
     for (int i = 0; i < 2; ++i) {

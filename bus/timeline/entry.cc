@@ -79,7 +79,7 @@ std::string WithNames(const Topology& topology, std::string text) {
 
 bool IsPeer(const TopologyNode& node) {
   // A node that is flagged because of its disk still has a link.
-  return !node.myself && !node.handshake && node.link_up && node.capabilities.Has(Capability::kTimeline);
+  return !node.myself && !node.handshake && node.link_up;
 }
 
 std::string ElapsedText(int64_t ms) {

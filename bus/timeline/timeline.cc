@@ -19,7 +19,7 @@ bool Repeats(const Entry& entry, const Entry& last) {
   return folds && entry.text() == last.text() && entry.unix_ms() - last.unix_ms() < kRepetitionMs;
 }
 
-// Whether the node's last report on its own process is a start. A node that ran 0.3.0 has made none.
+// Whether the node's last report on its own process is a start.
 bool LacksShutdown(const Entries& newest_first, const std::string& node_id) {
   for (const EntryPtr& entry : newest_first) {
     if (entry->node().id() != node_id) continue;

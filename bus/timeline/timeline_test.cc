@@ -201,16 +201,6 @@ TEST(Timeline, AnIdleClusterOf120SendsAFewBytesASecond) {
   EXPECT_LT(bytes / 120 / 20, 10u);
 }
 
-TEST(Timeline, SendsNothingToEarlierReleases) {
-  TestCluster cluster(2);
-  cluster.Change(0, [](Topology& t) { t.nodes[1].capabilities = Capabilities::Of("skein 3"); });
-  cluster.Change(1, [](Topology& t) { t.nodes[1].link_up = false; });
-  cluster.members[1].received = 0;
-  cluster.Set(0, "acted");
-  cluster.Run(20'000);
-  EXPECT_EQ(cluster.members[1].received, 0u);
-}
-
 TEST(Timeline, CountsRepetitionsAndKeepsTextsOnOneLine) {
   TestCluster cluster(2);
   for (int i = 0; i < 3; ++i) {

@@ -56,7 +56,7 @@ absl::Status CommandRules::Resolve(CommandTable table, Rule* rule) {
   const size_t bar = name.rfind('|');
   const CommandSpec* const spec = bar == std::string_view::npos ? nullptr : FindByName(table, name.substr(0, bar));
   if (!rule->allow) return UnknownName();
-  // Version 0.2.0 accepted any name with these prefixes. Unlike a misspelt denial, such a grant exposes nothing.
+  // Stored ACL files may grant any name with these prefixes. Unlike a misspelt denial, such a grant exposes nothing.
   if (spec == nullptr) return name.starts_with("json.") || name.starts_with("bf.") ? absl::OkStatus() : UnknownName();
   if (spec->parent != nullptr) return absl::InvalidArgumentError("Allowing first-arg of a subcommand is not supported");
   if (bar + 1 == name.size()) return AclSyntaxError();

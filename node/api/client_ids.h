@@ -16,8 +16,8 @@
 
 namespace skein::node {
 
-// Smaller IDs do not identify a node. They come from a release before 0.5.0, or from a node that was starting for the
-// first time and had no node ID yet.
+// Smaller IDs do not identify a node. They come from a node that was starting for the first time and had no node ID
+// yet.
 inline constexpr uint64_t kLeastClusterClientId = uint64_t{1} << 40;
 
 inline uint64_t FirstClientId(std::string_view node_id) {
@@ -34,7 +34,7 @@ inline bus::NodeIndex NodeOfClient(const bus::Topology& topology, uint64_t clien
   uint64_t nearest = 0;
   for (size_t i = 0; i < topology.nodes.size(); ++i) {
     const bus::TopologyNode& node = topology.nodes[i];
-    if (node.handshake || !node.capabilities.Has(bus::Capability::kProxySessions)) continue;
+    if (node.handshake) continue;
     const uint64_t first = FirstClientId(node.id());
     if (first > client_id || first <= nearest) continue;
     nearest = first;

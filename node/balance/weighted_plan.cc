@@ -44,13 +44,11 @@ bool WeightedPlan::Measure(SlotMigrations& migrations) {
     const MemoryReport& report = reports[i];
     complete = complete && report.current;
     sharded_bytes_ += report.sharded_data;
-    // A node that cannot store whole databases has no room for them.
-    const bool capable = node.capabilities.Has(bus::Capability::kWholeDatabases);
-    loads_[i].room = capable ? report.memory.value_or(GroupMemory()).Room() : 0;
+    loads_[i].room = report.memory.value_or(GroupMemory()).Room();
     for (DatabaseMove* const database : held[i]) {
       if (const auto size = report.whole_databases.find(database->number); size != report.whole_databases.end()) {
         database->bytes = size->second;
-      } else if (capable && report.memory.has_value() && (node.myself || node.reachable())) {
+      } else if (report.memory.has_value() && (node.myself || node.reachable())) {
         complete = false;  // The report was made before the database arrived.
       }
       ++loads_[i].databases;

@@ -65,7 +65,6 @@ TEST_F(ZoneSpreadTest, NeedsAHealthyClusterAtRest) {
       [&] { cluster_.ok = false; },
       [&] { cluster_.nodes[3].fail = true; },
       [&] { cluster_.nodes[3].loading = true; },
-      [&] { cluster_.nodes[3].capabilities = bus::Capabilities::Of("skein 3"); },
       [&] { cluster_.nodes[2].leaving = true; },
       [&] { cluster_.nodes[2].stage = bus::GroupStage::kDraining; },
       [&] { cluster_.nodes[2].stage = bus::GroupStage::kFilling; },

@@ -50,7 +50,7 @@ bool PopFirst(Call& call, Args keys, const As& as, const F& take) {
     const auto value = as(call, FindToWrite(call, key), &refused);
     if (refused) return true;
     if (!value) continue;
-    if (MayLogNew(call)) take(key, *value);
+    take(key, *value);
     return true;
   }
   return false;

@@ -91,12 +91,6 @@ TEST_F(Formulas, TakeAFewBytesAndGiveTheSameValue) {
   EXPECT_EQ(replica_.effect_log().highest_level(), storage::kFormulaLevel);
 }
 
-TEST_F(Formulas, AreNotLoggedForAnOlderReplica) {
-  h_.shard(0).effect_log().set_level(storage::kFormulaLevel - 1);
-  for (const std::string_view command : kFormulaCommands) Logged(command);
-  EXPECT_LT(h_.shard(0).effect_log().highest_level(), storage::kFormulaLevel);
-}
-
 // As during CLIENT PAUSE or a failover.
 TEST_F(Formulas, NeverReadAKeyThatHasExpiredButIsNotDeleted) {
   for (const std::string key : {"s1", "z1", "b1", "h1", "h2"}) h_.Run("PEXPIRE " + key + " 1");

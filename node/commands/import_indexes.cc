@@ -21,7 +21,7 @@ namespace {
 
 class ImportedIndexes {
  public:
-  explicit ImportedIndexes(storage::Shard* shard) : shard_(*shard), store_(shard->index_store()) {}
+  explicit ImportedIndexes(storage::Shard* shard) : store_(shard->index_store()) {}
 
   void Create(uint32_t db, Args arguments) {
     if (store_.all().contains(arguments[0])) return;
@@ -55,14 +55,14 @@ class ImportedIndexes {
     storage::IndexDefinition changed = *index;
     changed.aliases.emplace_back(alias);
     std::ranges::sort(changed.aliases);
-    Store(std::move(changed));
+    store_.Set(std::move(changed));
   }
 
   void DeleteAlias(std::string_view alias) {
     const auto index = Find(alias);
     if (index == nullptr) return;
     storage::IndexDefinition changed = *index;
-    if (std::erase(changed.aliases, alias) != 0) Store(std::move(changed));
+    if (std::erase(changed.aliases, alias) != 0) store_.Set(std::move(changed));
   }
 
  private:
@@ -76,15 +76,10 @@ class ImportedIndexes {
 
   void Define(std::string_view name, const absl::StatusOr<storage::search::Definition>& definition,
               const std::vector<std::string>& aliases) {
-    if (definition.ok()) return Store({storage::search::CanonicalArguments(*definition), aliases});
+    if (definition.ok()) return store_.Set({storage::search::CanonicalArguments(*definition), aliases});
     const std::string why = absl::CHexEscape(definition.status().message());
     // Other errors may quote the arguments.
     LeaveOut(name, why.ends_with(" is not supported") ? why : storage::UserDataOrRedacted(why));
-  }
-
-  void Store(storage::IndexDefinition index) {
-    if (shard_.effect_log().level() >= storage::kIndexLevel) return store_.Set(std::move(index));
-    LeaveOut(index.name(), "a replica of this node runs an older version");
   }
 
   // An index that has missed a change would give other answers than its source, so it is dropped.
@@ -94,7 +89,6 @@ class ImportedIndexes {
     store_.Delete(name);
   }
 
-  storage::Shard& shard_;
   storage::IndexStore& store_;
 };
 

@@ -64,7 +64,7 @@ inline void ReplyWhole(Call& call, const storage::Entry& entry) {
 }
 
 // Whether the log may hold effects that came with this level (storage/log/effect.h); if not, the reply says why.
-inline bool MayLogNew(Call& call, uint8_t level = 1) {
+inline bool MayLogNew(Call& call, uint8_t level) {
   if (call.shard->effect_log().level() >= level) return true;
   call.reply->Error("ERR a replica of this node runs an older version, which does not know this: upgrade it first");
   return false;

@@ -24,9 +24,6 @@ inline std::optional<std::string_view> ModuleBytes(const storage::Entry* entry, 
   return storage::ModuleEntry::BytesOf(*entry);
 }
 
-// Every write asks this first. False: a replica is too old for the type, and the reply says so.
-inline bool MayLogModule(Call& call, storage::ModuleId id) { return MayLogNew(call, storage::ModuleOf(id).level); }
-
 // Whether the command comes from the AOF or the replication stream of Redis or Valkey. It has succeeded there, so
 // configurable limits must not refuse it.
 inline bool IsImported(const Call& call) { return call.caller.imported; }

@@ -37,7 +37,7 @@ absl::Status CheckSavedRole(const Config& config) {
     const bool has_slots = !own.slot_ranges().empty() || !own.slot_bitmap().empty() || !own.transfers().empty() ||
                            !(*state)->importing().empty();
     if (!own.primary_id().empty()) return NotAWitness(config, "the state of a replica");
-    // An earlier release lets its nodes follow a witness, which must not keep that from restarting.
+    // A stored record may show a node that follows this witness, which must not keep the witness from restarting.
     if (has_slots || governed || (!own.witness() && std::ranges::any_of((*state)->nodes(), follows))) {
       return NotAWitness(config, "the state of a primary");
     }

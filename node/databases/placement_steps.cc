@@ -40,10 +40,6 @@ PlacementStage JudgePlacementChange(const bus::Topology& topology, const bus::Da
   const uint32_t number = change.database;
   if (held.with_keys.contains(change.whole ? storage::WholeId(number) : number)) return PlacementStage::kHasKeys;
   if (!change.whole && number >= held.databases && !topology.me().witness) return PlacementStage::kOutOfRange;
-  const auto is_older = [](const bus::TopologyNode& node) {
-    return !node.capabilities.Has(bus::Capability::kWholeDatabases);
-  };
-  if (std::ranges::any_of(topology.nodes, is_older)) return PlacementStage::kOlderNode;
   const auto is_open = [number](const bus::SlotMove& move) { return move.slot == storage::WholeSlot(number); };
   if (std::ranges::any_of(topology.migrating, is_open) || std::ranges::any_of(topology.importing, is_open))
     return PlacementStage::kSlotOpen;
@@ -59,8 +55,6 @@ std::string ExplainPlacementRefusal(const bus::DatabasePlacement& placement) {
     case PlacementStage::kOutOfRange:
       return fmt::format("A node has no database {0}: set the directive databases to more than {0} on all nodes",
                          number);
-    case PlacementStage::kOlderNode:
-      return "A node runs an older release, which has no whole databases: upgrade all nodes first";
     case PlacementStage::kSlotOpen:
       return fmt::format("Slot {} is being migrated key by key: finish or cancel that first",
                          storage::WholeSlot(number));

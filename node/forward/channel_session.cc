@@ -177,7 +177,7 @@ void ChannelSession::OnSent() {
 void ChannelSession::OnBlocked(Args argv, const Awaited& awaited) {
   const auto is_relative = [](std::string_view id) { return id == "$" || id == "+"; };
   const size_t streams = awaited.after.size();
-  if (link_ == nullptr || !link_->extended() || std::ranges::none_of(argv.last(streams), is_relative)) return;
+  if (link_ == nullptr || std::ranges::none_of(argv.last(streams), is_relative)) return;
   std::vector<std::string> ids;
   ids.reserve(streams);
   for (const storage::StreamId& id : awaited.after) ids.push_back(fmt::format("{}-{}", id.ms, id.sequence));
@@ -221,7 +221,7 @@ void ChannelSession::OnRefusal(size_t start, bool unknown) {
 }
 
 std::string_view ChannelSession::unconfirmed_mark() const {
-  return link_ != nullptr && link_->extended() ? std::string_view(&kUnconfirmedMark, 1) : "";
+  return link_ != nullptr ? std::string_view(&kUnconfirmedMark, 1) : "";
 }
 
 void ChannelSession::OnClose() {

@@ -27,8 +27,6 @@ class InboundLink final : public Link {
     context_ = context;
     moving_ = false;
   }
-  // Whether the entry runs a release later than 0.4.0. Only such an entry offers leases.
-  bool extended() const { return local() || lease_.has_value(); }
   bool has_channels() const { return !channels_.empty(); }
   // The channel's session has ended, or goes on without the link.
   void Forget(uint64_t channel) { channels_.erase(channel); }

@@ -68,8 +68,6 @@ bool Inquiry::Advance(Respondent& respondent) {
   if (failed && question_.subject != Subject::kKeyspace) return true;
   if (failed || (ToleratesMissingNodes(question_.subject) && peers.SeemsDown(index))) {
     NoteMissing(respondent, "it is unreachable");
-  } else if (!peers.topology().nodes[index].capabilities.Has(bus::Capability::kProxyLinks)) {
-    NoteMissing(respondent, kReleaseTooOld);
   } else if (respondent.asked && respondent.channel == nullptr && has_effect()) {
     NoteMissing(respondent, "the connection to it was lost");
   } else if (context_->loop->now_mono_ms() > deadline_ms_) {
@@ -84,11 +82,10 @@ bool Inquiry::Advance(Respondent& respondent) {
 void Inquiry::Ask(Respondent& respondent, bus::NodeIndex node) {
   OutboundLink* const link = context_->peers->LinkTo(node);
   if (link == nullptr) return;
-  const bool current = context_->peers->topology().nodes[node].capabilities.Has(bus::Capability::kProxySessions);
   respondent.asked = true;
   respondent.reply.clear();
   respondent.channel = link->Open(*ParseIdentity(identity_.view()), &respondent);
-  respondent.channel->SendAll(current ? question_.command : question_.older_command);
+  respondent.channel->SendAll(question_.command);
 }
 
 void Inquiry::NoteMissing(const Respondent& respondent, std::string_view why) {

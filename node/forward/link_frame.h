@@ -81,9 +81,8 @@ struct ChannelIdentity {
   uint32_t db = 0;
   uint8_t resp = 2;
   uint8_t flags = 0;
-  bool muted = false;  // the client has said CLIENT REPLY OFF or SKIP; nodes of 0.4.0 ignore this
+  bool muted = false;  // the client has said CLIENT REPLY OFF or SKIP
   // The PasswordTag of the client's login, if the entry believes that the password is still valid; otherwise 0.
-  // Nodes of 0.4.0 ignore this too.
   uint64_t password_tag = 0;
 
   bool has(Flag flag) const { return (flags & flag) != 0; }

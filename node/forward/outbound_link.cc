@@ -20,10 +20,6 @@ namespace skein::node {
 
 size_t ForwardChannel::awaited() const { return std::max(announced(), link_->UnsentByOtherEnd(id_)); }
 
-bool ForwardChannel::IsUnconfirmed(std::string_view error) const {
-  return link_->extended() ? unconfirmed_ : IsUnconfirmedInRelease4(error);
-}
-
 size_t ForwardChannel::Send(std::string_view commands, bool bulky) {
   if (awaits_turn_) return 0;
   const size_t allowed = bulky && !link_->has_room() ? 0 : link_->Allowance(commands.size());
@@ -98,11 +94,9 @@ void OutboundLink::OnChallenge(std::string_view line) {
                    ? "the two nodes do not have the same cluster-secret"
                    : "one of the two nodes has a new TLS key, which the cluster bus has not announced yet";
     PutProof(bus::TrustRole::kDialler, about_, 0);
-    // An owner of 0.4.0 ignores this offer, as it does any frame for an unknown channel.
     return Put(LinkFrameType::kLease, 0);
   }
-  Fail(line.starts_with("-ERR unknown command") ? kReleaseTooOld
-                                                : fmt::format("it has answered {}", line.substr(0, 200)));
+  Fail(fmt::format("it has answered {}", line.substr(0, 200)));
 }
 
 size_t OutboundLink::OnInput(std::string_view input) {
@@ -203,8 +197,7 @@ void OutboundLink::Wake() {
 
 void OutboundLink::Tick(int64_t elapsed_ms, bool deposed) {
   if (!channels_.empty()) rest_.NoteUse();
-  // An owner of 0.4.0 would take the silence for a failure.
-  const LinkRest::Step step = rest_.Tick(context_->loop->now_mono_ms(), extended() && pinged_at_ms_ < 0);
+  const LinkRest::Step step = rest_.Tick(context_->loop->now_mono_ms(), proven_ && pinged_at_ms_ < 0);
   if (rest_.awake()) {
     WatchSilence(elapsed_ms, deposed);
   } else if (step == LinkRest::Step::kRest) {
@@ -226,7 +219,7 @@ void OutboundLink::WatchSilence(int64_t elapsed_ms, bool deposed) {
   const int64_t patience_ms =
       deposed ? kDeposedPatienceMs : std::max(kLeastPatienceMs, context_->loop->config().cluster_node_timeout);
   if (silent_ms_ - pinged_at_ms_ <= patience_ms) return;
-  // After an ordinary close, the kernel would keep sending the commands, and an owner of 0.4.0 would run them.
+  // After an ordinary close, the kernel would keep sending the commands.
   const linger discard{.l_onoff = 1, .l_linger = 0};
   setsockopt(session_->fd, SOL_SOCKET, SO_LINGER, &discard, sizeof(discard));
   Fail(fmt::format("it has been silent for {} ms", silent_ms_));

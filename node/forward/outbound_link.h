@@ -19,8 +19,6 @@ namespace skein::node {
 
 class OutboundLink;
 
-inline constexpr char kReleaseTooOld[] = "its release has no proxy-port: upgrade it";
-
 // Why a channel has ended, and what is known of its unanswered commands.
 enum class ChannelEnd : uint8_t {
   kClosed,   // they have not run
@@ -56,8 +54,8 @@ class ForwardChannel {
   size_t announced() const { return scanner_.announced(); }
   // The bytes of replies that the owner is known to have for this channel.
   size_t awaited() const;
-  // Whether the owner has marked `error`, the reply that is being delivered, with kUnconfirmedMark.
-  bool IsUnconfirmed(std::string_view error) const;
+  // Whether the owner has marked the reply that is being delivered with kUnconfirmedMark.
+  bool unconfirmed() const { return unconfirmed_; }
 
   // Returns how many bytes the link has accepted. If some remain, OnTurn is called later. Small commands are always
   // accepted unless `bulky` is set, which means that they belong to a large backlog of requests.
@@ -71,7 +69,7 @@ class ForwardChannel {
   void Unblock(bool with_error);
   // Makes the owner close its end and drop the commands that have not started. Close must follow.
   void Cancel();
-  // Sends an encoded ChannelTracking. The owner must have Capability::kProxySessions.
+  // Sends an encoded ChannelTracking.
   void Track(std::string_view settings);
   // The owner stops sending replies unless it gets credit.
   bool needs_credit() const { return received_ >= kChannelCredit; }
@@ -104,8 +102,6 @@ class OutboundLink final : public Link {
 
   const std::string& node_id() const { return node_id_; }
   const GrantedLinkLease& lease() const { return lease_; }
-  // Whether the owner runs a release later than 0.4.0. Such an owner asks for a lease before it sends any reply.
-  bool extended() const { return local() || lease_.expiry() != 0; }
   bool ready() const { return proven_ && rest_.awake(); }
   // Ends or postpones the link's rest. Sessions that sleep in the Agenda are woken when it is ready again.
   void Wake();

@@ -49,7 +49,7 @@ void PeerCall::OnReplyBytes(std::string_view bytes, bool last) {
   std::string_view line = reply().substr(0, reply().find('\r'));
   if (!line.starts_with('-') && !line.starts_with(kRefusalMark)) return End("", /*may_retry=*/false);
   line.remove_prefix(line.starts_with('-') ? 1 : line.find(' ') + 1);
-  End(line, IsTemporary(RefusalCodeOf(line)) || channel_->IsUnconfirmed(line));
+  End(line, IsTemporary(RefusalCodeOf(line)) || channel_->unconfirmed());
 }
 
 void PeerCall::OnEnd(ChannelEnd end) {

@@ -22,22 +22,19 @@ std::string EncodeQuestion(std::vector<std::string_view> words, Args more = {}) 
   return std::string(text.view());
 }
 
-std::string CommandToAsk(Subject subject, Args argv, bool older) {
+std::string CommandToAsk(Subject subject, Args argv) {
   switch (subject) {
     case Subject::kKeyspace:
       return EncodeQuestion({argv[0], "keyspace"});
     case Subject::kPatterns:
-      return older ? EncodeQuestion({}, argv) : EncodeQuestion({kSubscriptionsCommand, "PATTERNS"});
+      return EncodeQuestion({kSubscriptionsCommand, "PATTERNS"});
     case Subject::kReceivers:
-      return older ? EncodeQuestion({"PUBSUB", "NUMSUB", argv[1]})
-                   : EncodeQuestion({kSubscriptionsCommand, "RECEIVERS", argv[1]});
+      return EncodeQuestion({kSubscriptionsCommand, "RECEIVERS", argv[1]});
     case Subject::kClientList:
     case Subject::kClientKill: {
       const std::string_view by_address[] = {"ADDR", argv.back()};
       const Args filter = subject == Subject::kClientKill && argv.size() == 3 ? Args(by_address) : argv.subspan(2);
-      // An older node would take channels for clients.
-      return older ? EncodeQuestion({argv[0], argv[1], "NOT-LADDR", "proxy:0"}, filter)
-                   : EncodeQuestion({argv[0], argv[1]}, filter);
+      return EncodeQuestion({argv[0], argv[1]}, filter);
     }
     default:
       return EncodeQuestion({}, argv);
@@ -97,18 +94,12 @@ PeerQuestion QuestionFor(Subject subject, Args argv, const bus::Topology& topolo
   for (size_t i = 1; i < topology.nodes.size(); ++i) {
     const bus::TopologyNode& node = topology.nodes[i];
     if (node.handshake) continue;
-    if (named.contains(bus::kNobody) && !node.capabilities.Has(bus::Capability::kProxySessions)) {
-      question.refusal =
-          "ERR This client ID is not unique while the cluster has nodes before release 0.5.0: use the ordinary port of "
-          "the client's node";
-    }
     if (subject == Subject::kKeyspace ? node.slot_count != 0
                                       : named.empty() || named.contains(static_cast<bus::NodeIndex>(i))) {
       question.nodes.push_back(node.id());
     }
   }
-  question.command = CommandToAsk(subject, argv, /*older=*/false);
-  question.older_command = CommandToAsk(subject, argv, /*older=*/true);
+  question.command = CommandToAsk(subject, argv);
   return question;
 }
 
@@ -127,9 +118,7 @@ void AddPeerAnswer(Subject subject, std::string_view reply, PeerAnswers* answers
   std::set<std::string_view> counted;  // a client may name a channel twice
   while (!reply.empty()) {
     const std::string_view name = TakeBulkReply(&reply);
-    if (subject == Subject::kReceivers) {
-      answers->count += TakeReplyHeader(&reply);
-    } else if (subject != Subject::kSubscribers) {
+    if (subject != Subject::kSubscribers) {
       answers->names.emplace(name);
     } else if (const int64_t count = TakeReplyHeader(&reply); counted.insert(name).second) {
       answers->subscribers[std::string(name)] += count;

@@ -19,7 +19,6 @@ struct PeerQuestion {
   Subject subject = Subject::kNone;
   std::vector<std::string> nodes;  // the IDs of the nodes to ask
   std::string command;             // in RESP
-  std::string older_command;       // replaces `command` for a node without Capability::kProxySessions
   const char* refusal = nullptr;   // the error if the question cannot be asked
 };
 

@@ -37,9 +37,6 @@ TEST(PeerQuestion, GoesOnlyToTheNodesOfNamedClients) {
   EXPECT_EQ(ask({"CLIENT", "KILL", "NAME", "id", "NOT-ID", id}).nodes.size(), 2u);
   EXPECT_TRUE(ask({"CLIENT", "KILL", "ID", "12"}).nodes.empty());
   EXPECT_EQ(ask({"CLIENT", "KILL", "ID", "12"}).refusal, nullptr);
-  topology.nodes[2].capabilities = bus::Capabilities::Of("skein 4");
-  EXPECT_NE(ask({"CLIENT", "KILL", "ID", "12"}).refusal, nullptr);
-  EXPECT_EQ(ask({"CLIENT", "KILL", "ID", id}).refusal, nullptr);
 }
 
 TEST(PeerQuestion, WeighsTheAverageTtlByKeysThatExpire) {

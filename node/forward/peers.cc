@@ -116,14 +116,8 @@ OutboundLink* Peers::Dial(bus::NodeIndex node) {
   const bus::TopologyNode& member = topology_->nodes[node];
   const std::optional<Upstream> to = UpstreamOf(member, loop.config().tls_replication || loop.config().tls_cluster);
   peer.address = to.has_value() ? fmt::format("{}:{}", to->host, to->port) : member.id();
-  if (!member.capabilities.Has(bus::Capability::kProxyLinks)) {
-    Fail(peer, kReleaseTooOld);
-    return nullptr;
-  }
   if (context_->node->credentials().secrets() == nullptr && member.identity->member_key.empty()) {
-    Fail(peer, member.capabilities.Has(bus::Capability::kMemberKeys)
-                   ? "it has not announced a member key: set tls-cluster yes there"
-                   : "its release needs cluster-secret for proxy-port: upgrade it");
+    Fail(peer, "it has not announced a member key: set tls-cluster yes there");
     return nullptr;
   }
   if (to.has_value() && !to->tls && DialsOnlyTls(loop.config())) {

@@ -13,10 +13,6 @@ namespace {
 // While invalidations cannot reach a client, its cache is flushed at this interval.
 constexpr int64_t kCacheFlushIntervalMs = 1000;
 
-bool TracksChannels(const bus::TopologyNode& node) {
-  return node.myself || node.capabilities.Has(bus::Capability::kProxySessions);
-}
-
 // A primary without slots takes writes while it imports its first slot key by key.
 bool MayChangeKeys(const bus::TopologyNode& node) {
   return node.slot_count != 0 || (node.primary && !node.witness && (node.myself || node.reachable()));
@@ -70,7 +66,7 @@ bool ProxyTracking::TracksOn(const OutboundLink& link) const {
   if (mode_ == Mode::kOff || index == bus::kNobody) return false;
   const bus::TopologyNode& node = context_->peers->topology().nodes[index];
   // A replica would repeat the broadcasts of its primary.
-  return TracksChannels(node) && (mode_ != Mode::kBroadcast || MayChangeKeys(node));
+  return mode_ != Mode::kBroadcast || MayChangeKeys(node);
 }
 
 void ProxyTracking::Configure(Source& source) {
@@ -149,8 +145,7 @@ bool ProxyTracking::SubscribeEverywhere() {
   for (size_t index = 0; index < topology.nodes.size(); ++index) {
     const bus::TopologyNode& node = topology.nodes[index];
     if (!MayChangeKeys(node)) continue;
-    OutboundLink* const link =
-        TracksChannels(node) ? context_->peers->LinkTo(static_cast<bus::NodeIndex>(index)) : nullptr;
+    OutboundLink* const link = context_->peers->LinkTo(static_cast<bus::NodeIndex>(index));
     if (link == nullptr) {
       complete = false;
       continue;

@@ -39,13 +39,6 @@ constexpr bool IsTemporary(RefusalCode code) { return code != RefusalCode::kFina
 // slot moves. This does not hold for scripts, which can return any error.
 constexpr bool IsTemporaryAfterStart(RefusalCode code) { return IsTemporary(code) && code != RefusalCode::kNotReady; }
 
-// An owner of 0.4.0 sends no kUnconfirmedMark. These are the texts of that release, so they never change.
-constexpr bool IsUnconfirmedInRelease4(std::string_view error) {
-  return error.starts_with("CLUSTERDOWN this node is no longer the elected primary") ||
-         error.starts_with("CLUSTERDOWN an in-sync copy has not answered") ||
-         error.starts_with("INDOUBT The command had no effect");
-}
-
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_FORWARD_REFUSAL_CODE_H_

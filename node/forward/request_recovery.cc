@@ -58,8 +58,7 @@ bool RequestQueue::TakeRefusal(const Lane& lane, uint64_t number, std::string_vi
   if (reply.front() == kRefusalMark) {
     advice = error.substr(0, error.find(' '));
     error.remove_prefix(std::min(advice.size() + 1, error.size()));
-  } else if (!lane.channel->IsUnconfirmed(error) &&
-             (part.runs_script || !IsTemporaryAfterStart(RefusalCodeOf(error)))) {
+  } else if (!lane.channel->unconfirmed() && (part.runs_script || !IsTemporaryAfterStart(RefusalCodeOf(error)))) {
     return false;
   } else if (part.preamble != 0 && part.write) {
     // To its owner, a transaction that reads and publishes is a read. But its messages have been sent.

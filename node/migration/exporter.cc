@@ -28,8 +28,6 @@ constexpr size_t kMostUnconfirmedBytes = size_t{16} << 20;
 constexpr size_t kMostUnindexedBytes = size_t{256} << 10;
 // How long commands wait for any one step of the hand-over.
 constexpr int64_t kFrozenStepMs = 2000;
-// The record level of a target that does not state one.
-constexpr uint8_t kUnstatedLevel = 2;
 
 }  // namespace
 
@@ -64,11 +62,12 @@ absl::Status Exporter::Transfer() {
   std::string level;
   SKEIN_STEP(flow_.Send(SlotFlow::Frame::kBegin, FunctionsPayload(worker_)));
   SKEIN_STEP(flow_.Expect(SlotFlow::Frame::kOk, &level));
+  if (level.empty()) return absl::DataLossError("the target has not stated its record level");
   sends_hints_ = level.size() > 1 && (level[1] & SlotFlow::kWantsUseHints) != 0;
   storage::KillPoint("migrate.accepted");
   worker_.PinTerm();
   if (level.size() > 1 && (level[1] & SlotFlow::kWantsSize) != 0) SKEIN_STEP(AnnounceSize());
-  SKEIN_STEP(BeginScans(level.empty() ? kUnstatedLevel : static_cast<uint8_t>(level[0])));
+  SKEIN_STEP(BeginScans(static_cast<uint8_t>(level[0])));
   SKEIN_STEP(worker_.Enter(MigrationState::kSnapshot));
   SKEIN_STEP(SendKeys());
   SKEIN_STEP(worker_.Enter(MigrationState::kStreaming));
@@ -93,8 +92,6 @@ absl::Status Exporter::BeginScans(uint8_t level) {
     if (parts.home->gate().guard.catching_up || host.loading())
       return absl::UnavailableError("this node's data is not complete yet");
     const uint64_t limit = parts.loop->config().output_replica.hard;
-    if (host.state().gate.standby.read_only() && level < storage::kWholeDatabaseLevel)
-      return absl::FailedPreconditionError("upgrade the target first: its release cannot be part of a standby cluster");
     host.shard()->migration().set_export(
         std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit, target->databases, level));
     for (const std::string& note : host.shard()->standby_positions().Describe(*slots_))

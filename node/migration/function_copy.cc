@@ -50,9 +50,6 @@ absl::Status TakeSharedFunctions(MigrationWorker& worker) {
       const auto found = own.find(name);
       if (found == own.end() || *found->second != *source) changed.push_back(*source);
     }
-    if (!changed.empty() && shard.effect_log().level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
-      return absl::FailedPreconditionError("a replica runs a release without functions: upgrade it first");
-    }
     for (const auto& [name, source] : own) {
       if (!shared->contains(name)) shard.library_store().Delete(name);
     }
@@ -75,10 +72,6 @@ absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload) {
   if (missing.empty()) return absl::OkStatus();
   SKEIN_STEP(worker.Write(storage::kLibraryShard, [&](const MigrationParts& parts, ShardHost& host) {
     SKEIN_STEP(FindMissing(*theirs, host.shard()->libraries(), &missing));  // a client may have been quicker
-    if (host.shard()->effect_log().level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
-      return absl::FailedPreconditionError(
-          "a replica of the target runs a release without functions: upgrade it first");
-    }
     const absl::Status fit = parts.scripts->functions().Check(missing, FunctionCache::Policy::kAppend);
     if (!fit.ok())
       return absl::AlreadyExistsError("the functions of the source do not load on the target: " +

@@ -45,8 +45,6 @@ absl::Status TakeSharedIndexes(MigrationWorker& worker) {
     storage::IndexStore& store = host.shard()->index_store();
     if (shared == nullptr) return absl::OkStatus();
     if (parts.home->topology()->me().slot_count != 0 && !shared->Adopt(store.all()).empty()) return absl::OkStatus();
-    if (!shared->definitions().empty() && host.shard()->effect_log().level() < storage::kIndexLevel)
-      return absl::FailedPreconditionError("a replica runs a release without search: upgrade it first");
     changed = StoreNextIndexChange(shared->definitions(), store);
     return absl::OkStatus();
   };

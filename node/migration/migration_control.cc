@@ -226,8 +226,8 @@ void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<v
     std::string payload;
     absl::Status asked = flow.Dial(request);
     if (asked.ok()) asked = flow.Expect(SlotFlow::Frame::kFunctions, &payload);
-    LOG_IF(WARNING, !asked.ok() && !absl::IsUnimplemented(asked))
-        << "a slot is taken from " << request.to_id << " without its functions: " << asked.message();
+    LOG_IF(WARNING, !asked.ok()) << "a slot is taken from " << request.to_id
+                                 << " without its functions: " << asked.message();
     worker.ExchangeTimeout(usual);
     done(asked.ok() ? TakeFunctions(worker, payload) : absl::OkStatus());
   });

@@ -19,30 +19,13 @@ bool HasReached(const AckBoard::View& flow, const ReplicaGoal& goal) {
 
 const bus::TopologyNode* FindLaggingReplica(const bus::Topology& topology, std::vector<AckBoard::View> flows,
                                             const ReplicaGoal& goal) {
-  std::vector<const bus::TopologyNode*> lagging;
+  std::erase_if(flows, [&](const AckBoard::View& flow) { return !HasReached(flow, goal); });
   for (const bus::TopologyNode& node : topology.nodes) {
     if (node.primary || node.primary_index != 0) continue;
-    const bool reachable = !node.pfail && !node.fail;
-    if (reachable || (goal.unreachable_too && !node.no_failover)) lagging.push_back(&node);
+    const bool awaited = (!node.pfail && !node.fail) || (goal.unreachable_too && !node.no_failover);
+    if (awaited && std::ranges::count(flows, node.id(), &AckBoard::View::id) == 0) return &node;
   }
-  std::erase_if(flows, [&](const AckBoard::View& flow) { return !HasReached(flow, goal); });
-  // Each flow accounts for one replica.
-  const auto match = [&](const auto& same) {
-    std::erase_if(lagging, [&](const bus::TopologyNode* node) {
-      const auto flow = std::ranges::find_if(flows, [&](const AckBoard::View& view) { return same(*node, view); });
-      if (flow == flows.end()) return false;
-      flows.erase(flow);
-      return true;
-    });
-  };
-  using Node = bus::TopologyNode;
-  match([](const Node& node, const AckBoard::View& flow) { return flow.id == node.id(); });
-  // Older releases do not send their node ID, and their address may be translated.
-  match([](const Node& node, const AckBoard::View& flow) {
-    return flow.anonymous && flow.ip == node.ip() && flow.port == node.client_port(/*tls=*/false);
-  });
-  match([](const Node&, const AckBoard::View& flow) { return flow.anonymous; });
-  return lagging.empty() ? nullptr : lagging.front();
+  return nullptr;
 }
 
 const bus::TopologyNode* FindReplicaNotInSync(const bus::Topology& topology) {

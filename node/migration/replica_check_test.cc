@@ -22,7 +22,6 @@ class ReplicaCheck : public testing::Test {
   static AckBoard::View Flow(const std::string& id, storage::Lsn received = 10, storage::Lsn durable = 0) {
     return {id, "ip", 7000, {{AckBoard::Stage::kOnline, received, durable, 0}}};
   }
-  static AckBoard::View OlderFlow(const std::string& ip) { return {"run", ip, 7000, Flow("").shards, true}; }
   std::string Lagging(const std::vector<AckBoard::View>& flows) const {
     const bus::TopologyNode* const node = FindLaggingReplica(*topology_, flows, goal_);
     return node == nullptr ? "" : node->id();
@@ -37,11 +36,6 @@ TEST_F(ReplicaCheck, EachReplicaNeedsItsOwnFlow) {
   EXPECT_EQ(Lagging({Flow("a"), Flow("b", 9)}), "b");
   EXPECT_EQ(Lagging({Flow("a"), Flow("stranger")}), "b");
   EXPECT_EQ(Lagging({Flow("a", 10, 9), Flow("b", 10, 10)}), "a");
-}
-
-TEST_F(ReplicaCheck, OlderReleasesAreMatchedByAddressThenByNumber) {
-  EXPECT_EQ(Lagging({OlderFlow("b")}), "a");
-  EXPECT_EQ(Lagging({OlderFlow("translated"), Flow("a")}), "");
 }
 
 TEST_F(ReplicaCheck, AFailedReplicaCountsIfItCouldBeElected) {

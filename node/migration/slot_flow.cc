@@ -27,7 +27,6 @@ struct SlotFrameHead {
 };
 static_assert(sizeof(SlotFrameHead) == 16 && std::endian::native == std::endian::little);
 
-// An older source sends a value in one frame.
 constexpr uint64_t kMaxSlotFrame = uint64_t{16} << 30;
 // Of a proof, or of a reason.
 constexpr uint64_t kMaxSlotFlowText = 1024;
@@ -104,9 +103,6 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   SKEIN_STEP(OfConnection(line.status()));
   if (line->starts_with("-NOAUTH"))
     return absl::UnauthenticatedError("the other node requires a password: set masterauth");
-  if (line->starts_with("-ERR unknown subcommand")) {
-    return absl::UnimplementedError("the other node runs a release without atomic migration: upgrade it first");
-  }
   if (line->starts_with('-')) return PeerSays(line->substr(1));
   std::string_view answer = *line;
   SKEIN_STEP(OfConnection(prover.Check(&answer, request.to_id)));

@@ -26,7 +26,6 @@ absl::Status CheckTargetAccess(MigrationWorker& worker, const std::string& targe
   const bus::TopologyPtr topology = worker.board().topology();
   const bus::TopologyNode* const target = FindMember(*topology, target_id);
   if (target == nullptr) return absl::NotFoundError("the target is no longer a member");
-  if (!target->capabilities.Has(bus::Capability::kAccessReports)) return absl::OkStatus();
   proto::NodeStatus theirs, ours;
   SKEIN_STEP(ReadStatus(*worker.node().bus(), target_id, &theirs));
   SKEIN_STEP(ReadStatus(*worker.node().bus(), topology->me().id(), &ours));

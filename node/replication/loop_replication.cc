@@ -52,7 +52,7 @@ void LoopReplication::Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts*
 
 void LoopReplication::ShareUseHints(ShardHost& host) {
   constexpr size_t kQueuedBytesOfNode = size_t{8} << 20;
-  const auto takes = [&host](const auto& sender) { return &sender->host() == &host && sender->takes_hints(); };
+  const auto takes = [&host](const auto& sender) { return &sender->host() == &host && !sender->closed(); };
   for (const std::string& batch : host.shard()->access().TakeHints(std::ranges::any_of(senders_, takes))) {
     if (host.log() == nullptr) break;
     const auto frame = std::make_shared<const std::string>(EncodeFrame(FrameType::kUseHints, batch));
@@ -62,45 +62,26 @@ void LoopReplication::ShareUseHints(ShardHost& host) {
   }
 }
 
+// An older member also counts while it is disconnected, as after a restart or a failover, so that it can return.
 void LoopReplication::OnTopology(const bus::Topology& topology) {
   bus::Capabilities shared = bus::Capabilities::OfThisRelease();
   for (const bus::TopologyNode& node : topology.nodes) {
     if (node.shard_id() == topology.me().shard_id()) shared = shared.SharedWith(node.capabilities);
   }
-  static_assert(storage::kEffectLevel == 6, "a new record level needs a capability");
-  const uint8_t level = shared.Has(bus::Capability::kWholeDatabases) ? storage::kEffectLevel
-                        : shared.Has(bus::Capability::kRecordLevel5) ? storage::kFormulaLevel
-                        : shared.Has(bus::Capability::kRecordLevel4) ? kLevelOf03
-                                                                     : kLevelOf02;
+  const uint8_t level = LevelOf(shared);
   if (std::exchange(level_read_, level) != level) SetLevels();
-}
-
-// An older member also counts while it is disconnected, as after a restart or a failover, so that it can return. One
-// that has joined after the first newer key is refused instead.
-uint8_t LoopReplication::LevelOfMembers() const {
-  for (uint32_t i = 0; level_read_ == kLevelOf02 && i < node_->shards().count(); ++i) {
-    if (node_->shards().at(i).needed_level() > kLevelOf02) return kLevelOf03;
-  }
-  return level_read_;
 }
 
 void LoopReplication::SetLevels() {
   if (home_->hosts().empty()) return;
-  const uint8_t of_members = LevelOfMembers();
   for (ShardHost* const host : home_->hosts()) {
-    uint8_t level = of_members;
+    uint8_t level = level_read_;
     for (const auto& s : senders_) {
       if (s->host().index == host->index && !s->closed()) level = std::min(level, LevelOf(s->flow_version()));
     }
     const ShardGuard guard(locks_, host);
     reap_ = reap_ || !guard;
-    if (!guard || level == host->shard()->effect_log().level()) continue;
-    const bool refused = host->shard()->effect_log().level() < kLevelOf03, refuses = level < kLevelOf03;
-    host->shard()->effect_log().set_level(level);
-    LOG_IF(INFO, refuses != refused)
-        << "shard " << host->index
-        << (refuses ? ": a replica runs an older version: newer features are refused until it is upgraded"
-                    : ": all replicas support the features of this version");
+    if (guard) host->shard()->effect_log().set_level(level);
   }
 }
 
@@ -138,13 +119,6 @@ void LoopReplication::OnShardReplaced(ShardHost& host) {
 
 void LoopReplication::CheckWhole(const ShardHost& host) {
   copy_->flow_status(host.index)->whole.store(!host.loading() && node_->shards().units().CheckComplete(host.index));
-}
-
-bool LoopReplication::AcksInMemory() {
-  const bus::Topology* const topology = home_->topology();
-  if (!commits().confirms_applied() || topology == nullptr) return false;
-  const bus::NodeIndex primary = topology->me().primary_index;
-  return primary < topology->nodes.size() && topology->nodes[primary].capabilities.Has(bus::Capability::kMemoryCopies);
 }
 
 void LoopReplication::KeepFeeding() {
@@ -315,7 +289,7 @@ void LoopReplication::Tick() {
     }
     status.backlog_bytes.store(backlog == nullptr ? 0 : backlog->bytes(), std::memory_order_relaxed);
   }
-  if (reap_ || level_read_ == kLevelOf02) Reap();
+  if (reap_) Reap();
 }
 
 void LoopReplication::Tick(ShardHost& host) {

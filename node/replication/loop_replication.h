@@ -86,8 +86,6 @@ class LoopReplication final : public LogFollowers {
   void Fetch(const role::Sources& sources);
   FlowReceiver* FindReceiver(uint64_t id);
   void OnDurable(uint32_t shard) override;
-  // Whether this replica sets AckPayload::in_memory on flows that name a term.
-  bool AcksInMemory();
   // Goes on with this receiver in the loop's next turn.
   void CallLater(uint64_t receiver);
 
@@ -117,7 +115,6 @@ class LoopReplication final : public LogFollowers {
   void NoteOrigin(ShardHost& host);
   // Shards write what all that follow them can read.
   void SetLevels();
-  uint8_t LevelOfMembers() const;
   // Gives the senders the use hints that their shards have collected.
   void ShareUseHints(ShardHost& host);
 
@@ -139,8 +136,7 @@ class LoopReplication final : public LogFollowers {
   std::vector<uint64_t> again_;
   std::map<uint32_t, std::optional<storage::Lsn>> told_;  // by shard: what rewrites know of replicas
   bool reap_ = false;
-  static constexpr uint8_t kLevelOf02 = 3, kLevelOf03 = 4;  // the record levels that these releases read
-  uint8_t level_read_ = storage::kEffectLevel;              // the highest that every member of this node's shard reads
+  uint8_t level_read_ = storage::kEffectLevel;  // the highest that every member of this node's shard reads
   int64_t drain_until_ms_ = 0;
 };
 

@@ -79,9 +79,7 @@ void ReplicationService::BeginFlow(Call& call) {
     std::erase_if(request->ip, [](char c) { return c == '[' || c == ']'; });
   }
   AckBoard::Seat seat;
-  if (!asks_only)
-    seat = node_->shards().acks().Take(request->replica_id, request->ip, request->port, request->shard,
-                                       request->anonymous());
+  if (!asks_only) seat = node_->shards().acks().Take(request->replica_id, request->ip, request->port, request->shard);
   if (!seat && !asks_only)
     return call.reply->Error(fmt::format("ERR LOGSYNC: this node has {} replicas already", AckBoard::kMaxReplicas));
 
@@ -115,7 +113,7 @@ void ReplicationService::BeginFlow(Call& call) {
 void ReplicationService::RefuseShape(Call& call, const LogsyncRequest& request, const std::string& proof) {
   if (following() && !CheckWhole().ok()) return call.reply->Error("LOADING this node is being synchronized itself");
   if (request.kind != LogsyncRequest::Kind::kAsk &&
-      !node_->shards().acks().Take(request.replica_id, request.ip, request.port, 0, request.anonymous())) {
+      !node_->shards().acks().Take(request.replica_id, request.ip, request.port, 0)) {
     return call.reply->Error(fmt::format("ERR LOGSYNC: this node has {} replicas already", AckBoard::kMaxReplicas));
   }
   LogsyncAnswer answer;

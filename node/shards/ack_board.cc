@@ -60,18 +60,12 @@ void AckBoard::SetInStep(Replica* replica, int64_t mono_ms) const {
   }
 }
 
-AckBoard::Replica* AckBoard::EntryFor(const std::string& id, uint16_t port, bool anonymous) {
+AckBoard::Replica* AckBoard::EntryFor(const std::string& id) {
   const auto find = [this](const auto& matches) {
     const auto found = std::ranges::find_if(replicas_, matches);
     return found == replicas_.end() ? nullptr : &*found;
   };
   Replica* found = find([&](const Replica& r) { return r.owned != nullptr && r.id == id; });
-  if (found == nullptr) {
-    // A replica that is waited for can return under another ID if either is anonymous.
-    found = find([&](const Replica& r) {
-      return r.seats == 0 && r.port == port && (anonymous || r.anonymous) && LastInStep(r) >= 0;
-    });
-  }
   if (found != nullptr) return found;
   found = find([this](const Replica& r) { return r.seats == 0 && LastInStep(r) < 0; });
   if (found == nullptr) found = find([](const Replica& r) { return r.seats == 0; });
@@ -86,16 +80,14 @@ AckBoard::Replica* AckBoard::EntryFor(const std::string& id, uint16_t port, bool
   return found;
 }
 
-void AckBoard::Expect(const std::string& id, uint16_t port, int64_t mono_ms) {
+void AckBoard::Expect(const std::string& id, int64_t mono_ms) {
   const std::lock_guard lock(mutex_);
   // It may be connected already, as a chained replica.
-  const auto connected = [&](const Replica& r) { return r.seats != 0 && (r.anonymous ? r.port == port : r.id == id); };
+  const auto connected = [&](const Replica& r) { return r.seats != 0 && r.id == id; };
   if (std::ranges::any_of(replicas_, connected)) return;
-  Replica* const replica = EntryFor(id, port, /*anonymous=*/false);
+  Replica* const replica = EntryFor(id);
   if (replica == nullptr) return;
   replica->id = id;
-  replica->port = port;
-  replica->anonymous = false;
   SetInStep(replica, mono_ms);
 }
 
@@ -103,17 +95,15 @@ void AckBoard::Release(int64_t since_ms, const std::function<bool(const std::str
   const std::lock_guard lock(mutex_);
   for (Replica& r : replicas_) {
     const int64_t last = r.seats == 0 ? LastInStep(r) : -1;
-    if (last >= 0 && (last < since_ms || !(r.anonymous || electable(r.id)))) SetInStep(&r, -1);
+    if (last >= 0 && (last < since_ms || !electable(r.id))) SetInStep(&r, -1);
   }
 }
 
-AckBoard::Seat AckBoard::Take(const std::string& id, const std::string& ip, uint16_t port, uint32_t shard,
-                              bool anonymous) {
+AckBoard::Seat AckBoard::Take(const std::string& id, const std::string& ip, uint16_t port, uint32_t shard) {
   const std::lock_guard lock(mutex_);
-  Replica* const found = EntryFor(id, port, anonymous);
+  Replica* const found = EntryFor(id);
   if (found == nullptr) return {};
   const auto index = static_cast<uint32_t>(found - replicas_.data());
-  found->anonymous = anonymous;
   found->id = id;
   found->ip = ip;
   found->port = port;
@@ -202,7 +192,7 @@ std::vector<AckBoard::View> AckBoard::Look() const {
   std::vector<View> views;
   for (const Replica& r : replicas_) {
     if (r.seats == 0) continue;
-    View& view = views.emplace_back(View{r.id, r.ip, r.port, {}, r.anonymous});
+    View& view = views.emplace_back(View{r.id, r.ip, r.port, {}});
     for (uint32_t shard = 0; shard < shards_; ++shard) {
       const Place& p = r.owned[shard];
       view.shards.push_back({p.stage.load(), p.received.load(), p.durable.load(), p.acked_ms.load()});

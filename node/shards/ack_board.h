@@ -75,12 +75,12 @@ class AckBoard {
     uint64_t number_ = 0;
   };
 
-  // A seat for a flow; empty if there are too many replicas. `anonymous`: see LogsyncRequest. Any thread.
-  Seat Take(const std::string& id, const std::string& ip, uint16_t port, uint32_t shard, bool anonymous = false);
+  // A seat for a flow; empty if there are too many replicas. Any thread.
+  Seat Take(const std::string& id, const std::string& ip, uint16_t port, uint32_t shard);
   // A replica that has not connected yet is waited for as if it had been in step at `mono_ms`. Any thread.
-  void Expect(const std::string& id, uint16_t port, int64_t mono_ms);
+  void Expect(const std::string& id, int64_t mono_ms);
   // Stops waiting for replicas without a flow that were last in step before `since_ms`, or whose ID does not satisfy
-  // `electable`. Anonymous replicas are assumed to be electable. Any thread.
+  // `electable`. Any thread.
   void Release(int64_t since_ms, const std::function<bool(const std::string& id)>& electable);
 
   // How many replicas have received (or have durably) what ends at these LSNs, by shard; 0 or absent: does not matter.
@@ -105,7 +105,6 @@ class AckBoard {
       int64_t acked_ms;
     };
     std::vector<Shard> shards;
-    bool anonymous = false;
   };
   std::vector<View> Look() const;
 
@@ -117,12 +116,11 @@ class AckBoard {
     uint32_t seats = 0;
     std::string id, ip;
     uint16_t port = 0;
-    bool anonymous = false;
   };
 
   // Under the mutex.
   // The entry of this replica, else an unused one, prepared for it; null if all have flows.
-  Replica* EntryFor(const std::string& id, uint16_t port, bool anonymous);
+  Replica* EntryFor(const std::string& id);
   int64_t LastInStep(const Replica& replica) const;
   void SetInStep(Replica* replica, int64_t mono_ms) const;
 

@@ -78,11 +78,11 @@ TEST(AckBoard, AReplicaIsWaitedForAfterItsFlowHasEnded) {
   EXPECT_EQ(board.Replicated(0, 100), std::nullopt);
 }
 
-TEST(AckBoard, AnExpectedReplicaOfAnOlderReleaseIsRecognizedByItsPort) {
+TEST(AckBoard, AnExpectedReplicaIsAwaitedUntilItAcknowledges) {
   AckBoard board(1);
-  board.Expect("node", 7000, 100);
+  board.Expect("node", 100);
   EXPECT_EQ(board.Replicated(0, 100), 0u);
-  AckBoard::Seat seat = board.Take("run", "ip", 7000, 0, /*anonymous=*/true);
+  AckBoard::Seat seat = board.Take("node", "ip", 7000, 0);
   seat.Acknowledge(10, 0, 101);
   EXPECT_EQ(board.Replicated(0, 100), 10u);
 }

@@ -71,7 +71,6 @@ absl::Status CheckAddressSpaceFor(const ShardWork& work) {
 void TieRecords(std::span<ShardHost* const> hosts, uint32_t shard_count) {
   std::vector<storage::RecordLog*> logs(shard_count);
   for (ShardHost* host : hosts) {
-    if (host->shard()->effect_log().level() < storage::kUnitLevel) return;
     logs[host->index] = storage::RecordLog::Of(host->log());
   }
   storage::RecordLog::MarkUnit(logs);

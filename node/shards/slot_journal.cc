@@ -19,8 +19,7 @@ bool HasSlotOfHost(const bus::SlotSet& slots, const ShardHost& host, uint32_t st
 // A log that has failed must not grow. Readers notice a missing record, because each one lists all slots.
 bool AcceptsSlotMark(ShardHost& host) {
   const storage::RecordLog* const log = host.loading() ? nullptr : storage::RecordLog::Of(host.log());
-  return log != nullptr && !log->follows() && !log->history().empty() &&
-         host.shard()->effect_log().level() >= storage::kSlotMarkLevel && !absl::IsFailedPrecondition(log->MayWrite());
+  return log != nullptr && !log->follows() && !log->history().empty() && !absl::IsFailedPrecondition(log->MayWrite());
 }
 
 }  // namespace

@@ -34,7 +34,7 @@ absl::Status LacksModule(storage::ModuleId module, std::string_view key) {
 Dialect Dialect::Of(const ReplconfOptions& options) {
   Dialect dialect{.replica = options.port.has_value() && !options.rdb_only};
   if (options.database_ids) dialect.whole_databases = WholeDatabases::kById;
-  // This is the handshake of skein-admin before 0.5.0, whose backup would silently drop the keys of a whole database
+  // A backup tool that announces no capability would silently drop the keys of a whole database
   // whose names hash to other nodes. redis-cli and replicas always announce a capability with rdb-only.
   if (options.rdb_only && !options.any_capability) dialect.whole_databases = WholeDatabases::kRefused;
   if (!dialect.replica) return dialect;

@@ -44,7 +44,7 @@ absl::Status RunCanStop(const Arguments& arguments, Output& output) {
   if (reply.is_error()) {
     const std::string asked = cluster.entry().Text();
     if (ErrorOf(reply) == ServerError::kUnsupported) {
-      return absl::FailedPreconditionError(asked + " has no CLUSTER CAN-STOP: ask a node of Skein 0.3.0 or later");
+      return absl::FailedPreconditionError(asked + " has no CLUSTER CAN-STOP: ask a Skein node");
     }
     const std::string message = asked + ": " + reply.text;
     return ErrorOf(reply) == ServerError::kRejected ? absl::InvalidArgumentError(message)

@@ -86,7 +86,7 @@ bool AffectsReplicaLogin(std::string_view name) {
 absl::Status SaveDirectives(Connection& connection, bool new_password) {
   RETURN_IF_ERROR(connection.Call({"CONFIG", "REWRITE"}).status());
   if (!new_password) return absl::OkStatus();
-  // An ACL file overrides requirepass at startup. CONFIG REWRITE does not update it in Redis, Valkey or older releases.
+  // An ACL file overrides requirepass at startup. CONFIG REWRITE does not update it in Redis or Valkey.
   ASSIGN_OR_RETURN(const bool has_acl_file, HasAclFile(connection));
   return has_acl_file ? connection.Call({"ACL", "SAVE"}).status() : absl::OkStatus();
 }

@@ -55,10 +55,6 @@ absl::StatusOr<std::vector<std::string>> TimelineRequest(const Arguments& argume
 absl::StatusOr<std::vector<Reply>> EventsOfNode(Cluster& cluster, const Address& node, const Words& request) {
   ASSIGN_OR_RETURN(Connection* const connection, cluster.Connect(node));
   ASSIGN_OR_RETURN(Reply reply, connection->Try(request));
-  if (ErrorOf(reply) == ServerError::kUnsupported) {
-    return WithMessage(connection->Check(reply),
-                       node.Text() + " has no timeline, which needs Skein 0.4.0; use CLUSTER EVENTS");
-  }
   if (ErrorOf(reply) == ServerError::kRejected)
     return absl::InvalidArgumentError(reply.text.substr(reply.text.find(' ') + 1));
   RETURN_IF_ERROR(connection->Check(reply));

@@ -45,10 +45,7 @@ void ReplaceCliOptions(const Arguments& arguments, std::string* command) {
 }  // namespace
 
 absl::StatusOr<std::vector<FindingGroup>> ReadFindings(Cluster& cluster) {
-  ASSIGN_OR_RETURN(Reply reply, cluster.Try(cluster.entry(), {"CLUSTER", "DOCTOR", "GROUPED"}));
-  if (reply.is_error()) {
-    ASSIGN_OR_RETURN(reply, cluster.Call(cluster.entry(), {"CLUSTER", "DOCTOR"}));
-  }
+  ASSIGN_OR_RETURN(const Reply reply, cluster.Call(cluster.entry(), {"CLUSTER", "DOCTOR", "GROUPED"}));
   std::vector<FindingGroup> groups;
   for (const Reply& entry : reply.elements) {
     FindingGroup& group = groups.emplace_back(FindingGroup{FindingOf(entry)});

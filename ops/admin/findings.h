@@ -34,7 +34,7 @@ struct FindingGroup {
   bool is_cause() const { return !nodes.empty(); }
 };
 
-// Asks the cluster's entry node. Before version 0.4.0, every finding stands alone.
+// Asks the cluster's entry node.
 absl::StatusOr<std::vector<FindingGroup>> ReadFindings(Cluster& cluster);
 
 // Gives the suggested redis-cli commands the user and TLS options of this run, so that they work in the same shell.

@@ -37,7 +37,7 @@ bool CanEvict(const Reply& info) {
 absl::StatusOr<node::GroupMemory> ReadGroupMemory(Cluster& cluster, const Node& primary) {
   ASSIGN_OR_RETURN(const Reply info, cluster.Call(primary.address, {"INFO"}));
   ASSIGN_OR_RETURN(const Reply state, cluster.Call(primary.address, {"CLUSTER", "INFO"}));
-  // Earlier releases and other servers lack the first fields.
+  // Other servers lack the first fields.
   const bool counts = !InfoField(info.text, "mem_counted_for_evict").empty();
   node::GroupMemory memory{.used = std::max(InfoBytes(state, "cluster_slot_migration_used_memory"),
                                             InfoBytes(info, counts ? "mem_counted_for_evict" : "used_memory")),

@@ -81,9 +81,7 @@ void ReportOutcome(const Outcome& outcome, const absl::Status& status, bool dry_
 absl::Status SortBySharedState(Cluster& cluster, const std::vector<Address>& nodes, Outcome* outcome) {
   const auto status_of = [&](const Address& node) {
     const absl::StatusOr<Reply> reply = cluster.Call(node, {"CLUSTER", "SHARED-STATE", "STATUS"});
-    // An earlier release does not know the command.
-    const bool unknown = ErrorOf(reply.status()) == ServerError::kUnsupported;
-    return reply.ok() ? reply->text : unknown ? "state:off\r\n" : "";
+    return reply.ok() ? reply->text : "";
   };
   const int64_t changes = InfoNumber(status_of(cluster.entry()), "changes");
   std::vector<std::string> apart;

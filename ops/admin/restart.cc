@@ -209,7 +209,7 @@ class RollingRestart {
     ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(address, cluster_.access()));
     ASSIGN_OR_RETURN(Ids batch, AskForBatch(*connection, pending_, limit));
     if (!batch.empty()) return batch;
-    // Earlier releases can judge a single node, and a refusal gives the reason.
+    // The verdict on a single node gives the reason for a refusal.
     const std::string& id =
         *std::ranges::min_element(pending_, {}, [&](const std::string& one) { return nodes_.at(one).slots.any(); });
     ASSIGN_OR_RETURN(const Reply verdict, connection->Call({"CLUSTER", "CAN-STOP", id}));

@@ -42,7 +42,6 @@ absl::StatusOr<std::vector<std::string>> AskForBatch(Connection& connection, con
   words.insert(words.end(), pending.begin(), pending.end());
   ASSIGN_OR_RETURN(const Reply reply, connection.Try(words));
   std::vector<std::string> batch;
-  if (ErrorOf(reply) == ServerError::kUnsupported) return batch;
   RETURN_IF_ERROR(connection.Check(reply));
   for (const std::string& id : pending) {
     if (std::ranges::count(reply.elements, id, &Reply::text) != 0) batch.push_back(id);

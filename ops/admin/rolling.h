@@ -20,7 +20,7 @@ std::string FindUnhealthy(const std::vector<std::string>& names, const std::vect
                           bool needs_replicas);
 
 // Asks one node which of the `pending` IDs can restart together. A `limit` of 0 is no limit. The result is empty if
-// none can, or if that node's release has no CLUSTER PLAN-RESTART.
+// none can.
 absl::StatusOr<std::vector<std::string>> AskForBatch(Connection& connection, const std::vector<std::string>& pending,
                                                      int64_t limit);
 

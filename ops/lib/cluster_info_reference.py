@@ -125,7 +125,8 @@ inline counters barely grow."""),
 
 def message_types() -> list[str]:
     body = (ROOT / "proto" / "bus.proto").read_text(encoding="utf-8").partition("message BusMessage")[2]
-    return sorted(re.findall(r"^ +\w+ (\w+) = \d+;", body, re.MULTILINE))
+    in_batches = ["publish", "publishshard"]
+    return sorted(in_batches + re.findall(r"^ +\w+ (\w+) = \d+;", body, re.MULTILINE))
 
 
 def _code(words: list[str]) -> str:

@@ -20,17 +20,17 @@ RULES = [
     ("tests/apps/*", "lint scripts core apps"),
     ("tests/crash/* ops/chaos/targets/faulty_disk.c", "lint scripts core e2e crash chaos"),
     ("tests/chaos/* ops/chaos/*", "lint scripts core apps chaos upgrade"),
-    ("tests/e2e/*/test_*.py tests/compat/*", "lint scripts core core-asan e2e upgrade legacy legacy-0.2 legacy-0.3"),
+    ("tests/e2e/*/test_*.py tests/compat/*", "lint scripts core core-asan e2e upgrade"),
     ("ops/benchmarks/bench_failover.py ops/benchmarks/library_writers.py", "lint scripts e2e apps"),
     ("ops/bench ops/benchmarks/bench* ops/benchmarks/load/* ops/benchmarks/private_network.py", "lint scripts e2e"),
     ("ops/admin/kubernetes/*", _NATIVE + " deploy"),
     ("ops/admin/*", _NATIVE + " tsan fuzz e2e deploy"),
     ("ops/aof_tool/*", _NATIVE + " e2e crash"),
-    ("bus/* proto/*", _NODE + " sim fuzz model mutations chaos upgrade legacy legacy-0.2 legacy-0.3"),
+    ("bus/* proto/*", _NODE + " sim fuzz model mutations chaos upgrade"),
     ("node/config/* node/http/* node/service/* node/balance/*", _NODE + " fuzz deploy"),
     ("node/commands/* node/scripting/* node/acl/* node/pubsub/* node/stats/*", _NODE + " fuzz apps"),
-    ("node/replication/*", _NODE + " sim fuzz apps crash chaos upgrade legacy legacy-0.2 legacy-0.3"),
-    ("node/* storage/*", _NODE + " fuzz apps crash chaos upgrade legacy legacy-0.2 legacy-0.3"),
+    ("node/replication/*", _NODE + " sim fuzz apps crash chaos upgrade"),
+    ("node/* storage/*", _NODE + " fuzz apps crash chaos upgrade"),
 ]
 
 

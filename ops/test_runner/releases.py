@@ -8,8 +8,6 @@ import tempfile
 from toolchain import bazel
 
 FIRST = "4b1a1fa2d9623da738a465d02f40573bd307b275"
-SECOND = "a7601cc6b5f5cf7c6dac779ed9454beefc98aa2c"
-THIRD = "ca12e69a80de25d91e13a0d9b0a151c8b8b8e23b"
 FOURTH = "2f4184e956dae0bbe09da8a2252c9c431eb1672f"
 LATEST = "06a72341c4b8cdacaabfb8a5056ac0a5e3d5a7b8"
 

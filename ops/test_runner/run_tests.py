@@ -11,8 +11,8 @@ import time
 from collections.abc import Callable
 
 import terminal
-from test_runner import (affected_stages, checkout, fuzzers, inputs, lint, mutations, platform_tests, releases,
-                         remembered, spin_model, system_tests, unit_tests)
+from test_runner import (affected_stages, checkout, fuzzers, inputs, lint, mutations, platform_tests, remembered,
+                         spin_model, system_tests, unit_tests)
 from toolchain import bazel
 
 DISK_CACHE = pathlib.Path.home() / ".cache" / "skein-bazel"
@@ -73,11 +73,6 @@ STAGES = DEFAULT_STAGES | {
     "crash": folder_stage("crash matrix", "tests/crash"),
     "chaos": folder_stage("chaos harness", "tests/chaos/selftest"),
     "upgrade": Stage("upgrade from the last release, and rollback", lambda _: system_tests.upgrade()),
-    "legacy": Stage("clusters with nodes of a7601cc", lambda _: system_tests.beside_release("legacy", releases.SECOND)),
-    "legacy-0.2": Stage("clusters with nodes of 0.2.0",
-                        lambda _: system_tests.beside_release("legacy_0_2", releases.THIRD)),
-    "legacy-0.3": Stage("clusters with nodes of 0.3.0",
-                        lambda _: system_tests.beside_release("legacy_0_3", releases.FOURTH)),
     "deploy": Stage("packages, images and Kubernetes", lambda _: system_tests.deploy(), "deploy"),
 }
 ALL_STAGES = STAGES | {

@@ -12,7 +12,7 @@ PROGRAMS = {"SKEIN_NODE": "//node:skein-node", "SKEIN_AOF": "//ops:skein-aof",
             "SKEIN_POWER_LOSS": "//tests/crash:power_loss", "SKEIN_FAULTY_DISK": "//tests/crash:libfaulty_disk.so"}
 SANITIZERS = {"asan": "address", "tsan": "thread"}
 # Marker expressions.
-WITH_OWN_STAGE = "deploy or upgrade or legacy or legacy_0_2 or legacy_0_3 or architectures"
+WITH_OWN_STAGE = "deploy or upgrade or architectures"
 DEFAULT_TIER = {"core": "core", "quick": "not (core or slow or extras or %s)" % WITH_OWN_STAGE}
 # The tests spend most of their time waiting.
 WORKERS = min(2 * len(os.sched_getaffinity(0)), 16)

@@ -132,7 +132,7 @@ void AofWriter::ServeRequest() {
 
 absl::Status AofWriter::StartRotation(Request* request, bool* unsettled) {
   if (state() != State::kOk) return absl::FailedPreconditionError(Reason());
-  // Releases before 0.4.0 accept zeros only in the last file, as a torn tail.
+  // Only the last file keeps reserved space.
   const bool shrinks = reserved_.extends_past(file_.size);
   if (absl::Status status = reserved_.Release(file_.file.get(), file_.size); !status.ok()) return status;
   spare_.Release(file_.file.get(), file_.size);

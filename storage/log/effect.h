@@ -26,12 +26,6 @@ inline constexpr uint8_t kFormulaLevel = 5;
 // The level of an effect of `level` in the database `db`.
 constexpr uint8_t LevelIn(uint32_t db, uint8_t level) { return IsWhole(db) ? kWholeDatabaseLevel : level; }
 
-// The keys that need a level from 3 on, for messages.
-constexpr std::string_view KeysOfLevel(uint8_t level) {
-  if (level == kWholeDatabaseLevel) return "keys of a whole database";
-  return level == 3 ? "consumer groups or idempotent producers" : "JSON documents or Bloom filters";
-}
-
 // Owns nothing: its creator keeps the viewed memory alive.
 struct LoggedEffect {
   using Words = std::span<const std::string_view>;

@@ -31,7 +31,7 @@ struct LogContinuation {
 };
 
 // A primary begins a *restored* reign when it has loaded an RDB file or a disabled AOF, which may lack any number of
-// writes. The mark is part of the ID, so earlier releases store and forward it.
+// writes. The mark is part of the ID.
 Reign NewRestoredReign(uint64_t epoch, Lsn first_lsn);
 bool IsRestored(const Reign& reign);
 // Like Log::BeginReign.

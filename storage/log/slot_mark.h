@@ -12,7 +12,7 @@
 
 namespace skein::storage {
 
-// The ownership is encoded in the event name of a SELECT effect, which earlier releases ignore.
+// The ownership is encoded in the event name of a SELECT effect, which changes no data.
 inline constexpr std::string_view kSlotMarkEffect = "SELECT:slots/";
 inline constexpr uint8_t kSlotMarkLevel = 1;
 

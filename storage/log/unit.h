@@ -24,7 +24,7 @@ struct UnitPart {
 // In ascending order of storage shards, at most one for each.
 using UnitParts = std::vector<UnitPart>;
 
-// A part is named in the event of a SELECT, which earlier releases ignore.
+// A part is named in the event of a SELECT, which changes no data.
 inline constexpr std::string_view kUnitEffect = "SELECT:unit/";
 inline constexpr uint8_t kUnitLevel = 1;
 

@@ -541,15 +541,6 @@ absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStora
   return absl::IsUnimplemented(reader.status()) ? absl::OutOfRangeError(reader.status().message()) : bad;
 }
 
-bool EveryReleaseReads(std::string_view payload) {
-  constexpr uint16_t kMaxVersionOfFirstRelease = 12;
-  uint16_t version = 0;
-  std::memcpy(&version, payload.data() + payload.size() - rdb::kFooterSize, sizeof(version));
-  const bool summed = payload.find_first_not_of('\0', payload.size() - sizeof(uint64_t)) != std::string_view::npos;
-  if (static_cast<uint8_t>(payload[0]) >= rdb::kTypeHashTemplateListpack) return false;
-  return summed && (version <= kMaxVersionOfFirstRelease || version == rdb::kValkeyVersion);
-}
-
 absl::StatusOr<std::vector<std::string>> DecodeLibrariesPayload(std::string_view payload) {
   bool valkey = false;
   if (absl::Status status = TakeFooter(&payload, &valkey); !status.ok()) return status;

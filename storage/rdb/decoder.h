@@ -124,9 +124,6 @@ struct PayloadStorage {
 absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStorage* storage,
                                           uint64_t max_string = kMaxString, bool disposable = false);
 
-// Whether earlier releases of Skein accept the footer of a payload that has been decoded.
-bool EveryReleaseReads(std::string_view payload);
-
 // The sources in a payload of FUNCTION DUMP. InvalidArgument with Redis's words.
 absl::StatusOr<std::vector<std::string>> DecodeLibrariesPayload(std::string_view payload);
 

@@ -188,24 +188,6 @@ std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& opti
   return payload;
 }
 
-bool CanDowngradePayload(std::string_view payload) {
-  uint16_t version = 0;
-  std::memcpy(&version, payload.data() + payload.size() - rdb::kFooterSize, sizeof(version));
-  // Valkey has its own meanings for the types from 22 on.
-  const uint8_t first_unknown = version >= rdb::kValkeyVersion ? rdb::kTypeValkeyHashTimed : rdb::kTypeStream4;
-  return static_cast<uint8_t>(payload[0]) < first_unknown;
-}
-
-std::string DowngradePayload(std::string_view payload, bool disposable) {
-  std::string copy;
-  copy.reserve(payload.size());
-  payload.remove_suffix(rdb::kFooterSize);
-  const auto append = [&copy](std::string_view part) { copy += part; };
-  disposable ? CopyOnce(payload, append) : append(payload);
-  WriteFooter(kRdbVersionOfTimedFields, &copy);
-  return copy;
-}
-
 std::string EncodeLibrariesPayload(const Libraries& libraries) {
   std::string payload;
   RdbWriter writer(/*compress=*/true, &payload);

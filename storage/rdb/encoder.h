@@ -99,11 +99,6 @@ std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& opti
 // The same of FUNCTION DUMP.
 std::string EncodeLibrariesPayload(const Libraries& libraries);
 
-// Whether a valid payload has a type of RDB version 12, which every release reads.
-bool CanDowngradePayload(std::string_view payload);
-// A copy of such a payload with that version and a checksum. `disposable`: it may be read with CopyOnce.
-std::string DowngradePayload(std::string_view payload, bool disposable);
-
 }  // namespace skein::storage
 
 #endif  // SKEIN_STORAGE_RDB_ENCODER_H_

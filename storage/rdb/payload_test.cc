@@ -60,21 +60,10 @@ TEST(DumpPayload, IsTakenInLaterVersionsToo) {
 TEST(DumpPayload, MayLackItsChecksumSinceVersion12OfRedis) {
   for (const uint16_t version : {10, 11, 12, 13, 14, 80}) {
     std::string payload = Payload(std::string_view("\0\1v", 3), version);
-    EXPECT_EQ(EveryReleaseReads(payload), version != 13 && version != 14);
     payload.replace(payload.size() - 8, 8, 8, '\0');
     PayloadStorage storage;
     EXPECT_EQ(DecodeDumpPayload(payload, &storage).ok(), version >= 12 && version != 80) << version;
-    EXPECT_FALSE(EveryReleaseReads(payload));
   }
-}
-
-TEST(DumpPayload, IsDowngradedOnlyIfVersion12HasItsType) {
-  const std::string_view set("\2\1\1m", 4);
-  ASSERT_TRUE(CanDowngradePayload(Payload(set, 14)));
-  EXPECT_EQ(DowngradePayload(Payload(set, 14), /*disposable=*/false), Payload(set, 12));
-  EXPECT_TRUE(CanDowngradePayload(Payload("\x19", 14)));
-  EXPECT_FALSE(CanDowngradePayload(Payload("\x1a", 14)));
-  EXPECT_FALSE(CanDowngradePayload(Payload("\x16", 81)));
 }
 
 TEST(DumpPayload, NamesTypesThatCannotBeHeld) {

@@ -75,11 +75,6 @@ void ReadPayload(std::string_view bytes) {
   PayloadStorage other;
   const std::string again = EncodeDumpPayload(*item);
   CHECK(TextOf(*DecodeDumpPayload(again, &other)) == TextOf(*item));
-  if (!CanDowngradePayload(payload)) return;
-  const std::string older = DowngradePayload(payload, /*disposable=*/false);
-  PayloadStorage third;
-  CHECK(EveryReleaseReads(older));
-  CHECK(TextOf(*DecodeDumpPayload(older, &third)) == TextOf(*item));
 }
 
 // Words with a byte in front of each that says how long it is.

@@ -16,7 +16,7 @@ namespace {
 
 // Strings up to this size are compressed in one piece.
 constexpr size_t kMaxShortString = size_t{64} << 10;
-// Earlier releases and Redis 6 cannot decompress longer strings.
+// Redis 6 cannot decompress longer strings.
 constexpr uint64_t kMaxCompressedString = std::numeric_limits<uint32_t>::max();
 // A compressed string has to save this much, as in Redis.
 constexpr size_t kLeastSaving = 4;

@@ -64,7 +64,7 @@ void EffectLog::Write(uint32_t db, uint16_t slot, Verb verb, std::string_view ev
   // An older member is not served while an index exists, and gets a snapshot after the last one has been dropped.
   DCHECK(row.level <= level_ || verb == Verb::kIndexDelete || verb == Verb::kIndexClear)
       << row.name << " is not known to all of the group";
-  const bool usual = event == row.event || level_ == 0;
+  const bool usual = event == row.event;
   const uint8_t level = LevelIn(db, usual ? row.level : std::max<uint8_t>(row.level, 1));
   NoteLevel(level);
   LoggedEffect effect(row.name, usual ? std::string_view() : event, arguments, rest, level);

@@ -64,7 +64,6 @@ class EffectLog {
   }
 
   // The highest record level that the whole replica group can read. Callers must not use effects of a higher level.
-  // Level 0 omits the names of events.
   void set_level(uint8_t level) { level_ = level; }
   uint8_t level() const { return level_; }
   // The highest level that has been written or replayed.

@@ -69,16 +69,15 @@ inline void AnnounceShrunk(WriteContext& context, uint32_t db, const Key& key, s
 
 // Whether a new value of `size` bytes is logged as an effect of kFormulaLevel.
 // A shorter value takes about as much space as a formula, and less time to apply.
-inline bool ShortensValue(const WriteContext& context, size_t size) {
+inline bool ShortensValue(size_t size) {
   constexpr size_t kMaxLoggedValue = 256;
-  return size > kMaxLoggedValue && context.effect_log().level() >= kFormulaLevel;
+  return size > kMaxLoggedValue;
 }
 
 // Whether the formula is logged instead of its result.
 // The target of a migration may lack the sources. Replay would read a key that has expired but could not be deleted.
 inline bool LogsFormula(const WriteContext& context, uint32_t db, const Key& key, size_t size, const Formula* formula) {
-  if (formula == nullptr || !ShortensValue(context, size) || context.migration().running_export() != nullptr)
-    return false;
+  if (formula == nullptr || !ShortensValue(size) || context.migration().running_export() != nullptr) return false;
   const auto is_overdue = [&](std::string_view name) {
     const Entry* const entry = FindStored(context, db, Key(name));
     return entry != nullptr && context.clock().IsExpired(*entry);

@@ -37,13 +37,9 @@ void Expiration::DeleteExpired(uint32_t db, const Key& key) {
   context_.Announce(db, key, "expired", false);
 }
 
-bool Expiration::DeletesExpiredFields() const {
-  return deletes_on_access_ && context_.effect_log().level() >= RowOf(Verb::kHashDel).level;
-}
-
 void Expiration::ExpireFields(uint32_t db, const Key& key, std::span<const std::string_view> fields) {
   const Entry* const entry = FindStored(context_, db, key);
-  if (entry == nullptr || entry->type() != ValueType::kHash || !DeletesExpiredFields()) return;
+  if (entry == nullptr || entry->type() != ValueType::kHash || !deletes_on_access_) return;
   const Hash hash(*entry);
   if (!hash.expires() || context_.migration().pinned_slots().Contains(SlotIn(db, key.slot))) return;
   std::vector<std::string_view> passed;
@@ -118,7 +114,7 @@ uint32_t Expiration::ExpireDueFieldsOf(uint32_t db, const Key& key, const Entry&
 }
 
 uint32_t Expiration::ExpireDueFields(uint32_t db, uint32_t budget) {
-  if (InLane() || !DeletesExpiredFields()) return 0;
+  if (InLane() || !deletes_on_access_) return 0;
   ExpirySchedule::Position& position = schedule_->position(db);
   uint32_t used = 0;
   while (used < budget) {
@@ -130,8 +126,7 @@ uint32_t Expiration::ExpireDueFields(uint32_t db, uint32_t budget) {
     const std::string key(due.entry->key());
     const bool stream = due.entry->type() == ValueType::kStream;
     uint32_t gone = 0;
-    if (context_.migration().pinned_slots().Contains(db, key) ||
-        (stream && context_.effect_log().level() < RowOf(Verb::kProducersExpire).level)) {
+    if (context_.migration().pinned_slots().Contains(db, key)) {
       position.skipped_at = due.at;
       position.skipped = due.entry;
     } else if (context_.clock().IsExpired(*due.entry)) {

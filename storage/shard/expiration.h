@@ -80,7 +80,6 @@ class Expiration {
 
  private:
   void DeleteOmitted();
-  bool DeletesExpiredFields() const;
   // Both return how much of `budget` they used.
   uint32_t ExpireDueKeys(uint32_t db, uint32_t budget, bool* blocked);
   uint32_t ExpireDueFields(uint32_t db, uint32_t budget);

@@ -119,17 +119,6 @@ TEST_F(HashExpiryTest, OnlyWhoDecidesExpiryDeletes) {
   EXPECT_EQ(shard_.expiration().stats().active_fields, 0u);
 }
 
-// A replica of an older version could not read that a field has gone.
-TEST_F(HashExpiryTest, NothingIsDeletedThatTheGroupCannotRead) {
-  Make("h", 2, 10, 0);
-  shard_.effect_log().set_level(0);
-  EXPECT_FALSE(Expire(kNow + 20).more_due);
-  EXPECT_EQ(Size("h"), 2u);
-  shard_.effect_log().set_level(kEffectLevel);
-  Expire(kNow + 20);
-  EXPECT_EQ(Size("h"), 0u);
-}
-
 TEST_F(HashExpiryTest, AKeyThatHasExpiredGoesAsAWhole) {
   Make("h", 3, 10, 10);
   shard_.Begin(kNow);

@@ -30,12 +30,7 @@ std::string PayloadOf(const Entry& value) {
 void RestoreValue(WriteContext& context, uint32_t db, const Key& key, Entry* value, UnixMillis expire_at,
                   std::string_view event, std::string_view payload) {
   std::string written;
-  if (payload.empty() && context.RecordsEffects()) {
-    payload = written = PayloadOf(*value);
-  } else if (!payload.empty() && !context.clock().replaying && context.RecordsEffects() &&
-             !EveryReleaseReads(payload)) {
-    payload = written = DowngradePayload(payload, context.effect_log().IsDisposable(payload));
-  }
+  if (payload.empty() && context.RecordsEffects()) payload = written = PayloadOf(*value);
   const Verb verb = RestoreVerbOf(*value);
   const Decimal expiry(expire_at == kNoExpiry ? 0 : expire_at);
   const std::string_view arguments[] = {key.bytes, expiry.text(), payload};
@@ -57,8 +52,7 @@ void RestoreString(WriteContext& context, uint32_t db, const Key& key, std::stri
   const LoggedEffect::Words arguments(all, expire_at == kNoExpiry ? 2 : 4);
   if (!context.BeginEffect(db, key.slot, Verb::kSet, "restore", arguments)) return;
   PutString(context, db, key, value, expire_at, /*keep_expiry=*/false);
-  if (decoded && ShortensValue(context, value.size()) && context.effect_log().log() != nullptr &&
-      !context.clock().replaying) {
+  if (decoded && ShortensValue(value.size()) && context.effect_log().log() != nullptr && !context.clock().replaying) {
     Discard(value);
     std::string written;
     if (payload.empty()) payload = written = PayloadOf(*FindStored(context, db, key));

@@ -14,7 +14,7 @@ class Entry;
 struct Formula;
 
 // "RESTORE key ms payload", where 0 ms means no expiration. Takes ownership of `value`, which is not a string.
-// `payload` is its DUMP, for which EveryReleaseReads or CanDowngradePayload holds; if empty, it is computed here.
+// `payload` is its DUMP; if empty, it is computed here.
 void RestoreValue(WriteContext& context, uint32_t db, const Key& key, Entry* value, UnixMillis expire_at,
                   std::string_view event, std::string_view payload = {});
 // The same for a string. `decoded`: `value` does not point into the payload, and the log may read it with CopyOnce.

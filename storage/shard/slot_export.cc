@@ -21,7 +21,7 @@ namespace {
 
 absl::Status TargetIsOlder(uint8_t level) {
   return absl::FailedPreconditionError(
-      "the slots hold " + std::string(KeysOfLevel(level)) +
+      "the slots need records of level " + std::to_string(level) +
       ", and the target or one of its replicas runs an older release: upgrade it first");
 }
 
@@ -79,7 +79,7 @@ void SlotExport::OnEffect(const Keyspace& keyspace, UnixMillis now, uint32_t db,
     status_ = absl::AbortedError("the keys of the source have been flushed");
   }
   if (slot >= kSlots || !slots_[slot]) return;
-  if (RowOf(verb).level > std::max(level_, kStreamLevel)) {
+  if (RowOf(verb).level > level_) {
     status_ = TargetIsOlder(RowOf(verb).level);
   } else if (RowOf(verb).shape.action == EffectAction::kTransfer) {
     OnTransfer(keyspace, db, slot, verb, words);
@@ -120,11 +120,10 @@ void SlotExport::OnHashSetKeep(const Keyspace& keyspace, UnixMillis now, uint32_
 }
 
 void SlotExport::Require(uint32_t db) {
-  if (IsWhole(db) && level_ < kWholeDatabaseLevel) status_ = TargetIsOlder(kWholeDatabaseLevel);
   if (IsWhole(db) || db < databases_) return;
   status_ = absl::FailedPreconditionError("the slots have keys in database " + std::to_string(db) +
                                           ", but cluster-databases is " + std::to_string(databases_) +
-                                          " on the target: raise it, after an upgrade if necessary");
+                                          " on the target: raise it");
 }
 
 void SlotExport::AddValue(uint32_t db, const Entry& entry) {

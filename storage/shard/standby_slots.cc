@@ -19,7 +19,8 @@ void RecordStandbyNote(Shard& shard, std::string_view note) {
   if (!shard.standby_positions().Apply(note) || shard.log() == nullptr) return;
   const std::string event = std::string(kStandbyEvent).append(note);
   const std::string_view db = "0";
-  // An older release must refuse this log, because it would accept writes without changing the positions.
+  // A reader that does not know the positions must refuse this log, because it would accept writes without changing
+  // them.
   const uint8_t level = shard.standby_positions().empty() ? 1 : kWholeDatabaseLevel;
   shard.effect_log().NoteLevel(level);
   shard.log()->AppendEffect(0, kNoSlot, LoggedEffect("SELECT", event, {&db, 1}, {}, level));

@@ -108,11 +108,8 @@ def test_a_frozen_member_does_not_fail_the_scrapes_of_the_others(nodes: Nodes) -
         nodes[1].directives["http_port"]).get("skein_doctor_findings", {}), 60)
 
 
-def test_the_limits_for_backups_reach_the_nodes_or_else_the_rules(render: Callable[..., Objects],
-                                                                  tmp_path: pathlib.Path) -> None:
+def test_the_limits_for_backups_reach_the_nodes(render: Callable[..., Objects]) -> None:
     values = (*MONITORING, "backup.schedule=@daily", "backup.claimName=b", "backup.follow=true", "backup.maxAgeHours=1")
-    current, old = render(*values), render(*values, "image.tag=0.4.0")
+    current = render(*values)
     for argument in ("--backup-max-age=3600", "--archive-max-lag=60"):
-        assert argument in str(of(current, "StatefulSet")) and argument not in str(old)
-    (tmp_path / "rules.yaml").write_text(json.dumps(of(old, "PrometheusRule")[0]["spec"]))
-    harness.run(["promtool", "test", "rules", shutil.copy(ROOT / "tests/deploy/alerts_old_image_test.yaml", tmp_path)])
+        assert argument in str(of(current, "StatefulSet"))

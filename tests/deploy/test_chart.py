@@ -124,7 +124,6 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["writeCommit=quorum", "config.appendonly=false"], "quorum needs the append-only file"),
     (["writeCommit=quorum-memory", "replicasPerPrimary=0"], "quorum-memory needs a replica for each primary"),
     (["writeCommit=quorum-memory", "primaries=1"], "at least three pods"),
-    (["writeCommit=quorum-memory", "image.tag=0.4.0"], "quorum-memory needs an image of 0.5.0 or later"),
     (["zones={a,b}", "replicasPerPrimary=2"], "zones: 2 are too few"),
     (["zones={a,b}", "updateZone=c"], "updateZone: c is none of the zones (a, b)"),
     (["config.port=7000"], "config: port is set by the chart"),
@@ -137,7 +136,8 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["tls.enabled=true"], "tls: enabled needs certificates"),
     (["resources.limits.memory=500m"], "resources.limits.memory: 500m is not an amount of memory"),
     (["resources.limits.memory=512Mi"], "requests.memory (1Gi) exceeds limits.memory"),
-    (["image.tag=0.1.0"], "skein-admin, which the image 0.1.0 lacks"),
+    (["image.tag=0.4.0"], "needs an image of 0.5.0 or later, not 0.4.0. Upgrade the chart and the image to 0.5.0"),
+    (["image.tag=v0.1.0", "rollout.guarded=false"], "needs an image of 0.5.0 or later"),
     (["auth.usersSecret=users", "reload.enabled=false"], "needs the container reload"),
     (["reload.enabled=true", "config.user=app on"], "Move the users to auth.usersSecret"),
     (["backup.schedule=@daily"], "schedule needs claimName"),
@@ -156,7 +156,6 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["external.enabled=true", "endpointType=hostname"], "cannot resolve the names of pods"),
     (["auth.password=sesame\n"], "auth.password: contains a line break"),
     (["https.enabled=true"], "https: needs tls.enabled=true"),
-    (["https.plainLogins=false", "image.tag=0.3.0"], "needs an image of 0.4.0"),
     (["proxy.type=NodePort", "proxy.loadBalancerSourceRanges={10.0.0.0/8}"], "does not restrict a NodePort"),
     (["serviceAccount.annotations.a=b"], "needs serviceAccount.create=true"),
     (["commonLabels.skein/zone=a"], "skein/zone is set by the chart"),
@@ -274,7 +273,7 @@ def test_the_quorum_timeout_reaches_only_images_that_know_it(render: Render) -> 
         return [word for word in pod["containers"][0]["args"] if "quorum-timeout" in word]
 
     assert timeouts() == timeouts("image.tag=0.10.1") == ["--cluster-quorum-timeout=400"]
-    assert timeouts("image.tag=0.3.0") == timeouts("quorumTimeout=0") == timeouts("nodeTimeout=30000") == []
+    assert timeouts("quorumTimeout=0") == timeouts("nodeTimeout=30000") == []
     assert timeouts("nodeTimeout=30000", "quorumTimeout=400") == ["--cluster-quorum-timeout=400"]
 
 
@@ -285,7 +284,7 @@ def test_the_proxy_service_leads_to_the_proxy_port(render: Render) -> None:
     (port,) = (one for one in container["ports"] if one["name"] == service["ports"][0]["targetPort"])
     assert service["type"] == "LoadBalancer" and "--proxy-port=%d" % port["containerPort"] in container["args"]
     assert {"port": port["name"]} in of(objects, "NetworkPolicy")[0]["spec"]["ingress"][1]["ports"]
-    for value in ("proxy.enabled=false", "sharding=false", "image.tag=0.3.0"):
+    for value in ("proxy.enabled=false", "sharding=false"):
         assert not re.search('proxy"|proxy-port', json.dumps(render(value)))
 
 
@@ -297,7 +296,6 @@ def test_pods_announce_their_machine_if_the_image_can(render: Render) -> None:
     for container in containers():
         assert "--cluster-announce-machine=$(NODE_NAME)" in container["args"]
         assert {"name": "NODE_NAME", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}} in container["env"]
-    assert "announce-machine" not in str(containers("image.tag=0.3.0"))
 
 
 def test_an_unsharded_cluster_has_three_voters(render: Render) -> None:

@@ -78,9 +78,7 @@ def test_a_rendered_release_of_the_last_chart_is_upgraded(local_cluster: LocalCl
         "skein-node": releases.build(releases.LATEST),
         "skein-admin": releases.build(releases.LATEST, "//ops/admin:skein-admin")})
     release.given = {"zones": local_cluster.zones(), "primaries": 2, "writeCommit": "quorum"}
-    namespace.kubectl("apply", "--filename=-", stdin=release.render("--no-hooks"))
-    release.access.password = release.stored_password()
-    release.settle()
+    release.apply()
     release.chart, release.image = CHART, local_cluster.image
     with release.writing("upgrade from the last release"):
         release.apply()
@@ -150,7 +148,7 @@ def test_secrets_with_other_keys(namespace: Namespace, tmp_path: pathlib.Path) -
 def test_an_installed_release_keeps_its_storage_class(namespace: Namespace, tmp_path: pathlib.Path) -> None:
     """Only the API server is needed, so no pod is scheduled."""
     values = "--set=global.storageClass=fast,primaries=1,nodeSelector.absent=label"
-    namespace.helm("install", "old", released_chart(tmp_path, releases.LATEST), values)
+    namespace.helm("install", "old", released_chart(tmp_path, releases.FOURTH), values)
     for name, expected in ("old", None), ("new", "fast"), ("new", "fast"):
         namespace.helm("upgrade", "--install", name, CHART, values, "--no-hooks")
         (claim,) = namespace.get("statefulset", name + "-skein")["spec"]["volumeClaimTemplates"]

@@ -196,17 +196,17 @@ def test_a_failed_install_is_repaired_and_then_grows_with_another_configuration(
     assert release.readable(KEYS) == KEYS
 
 
-def test_the_values_of_an_older_release_are_reused(local_cluster: LocalCluster, release: Release,
+def test_the_values_of_the_last_release_are_reused(local_cluster: LocalCluster, release: Release,
                                                    tmp_path: pathlib.Path) -> None:
     """With --reuse-values, Helm does not add the values that the chart has gained."""
     use_certificate(release, tmp_path, 1)
-    release.chart = released_chart(tmp_path, releases.SECOND)
-    release.install(*image_values(local_cluster.load_image({"skein-node": releases.build(releases.SECOND)})),
+    release.chart = released_chart(tmp_path, releases.LATEST)
+    programs = {"skein-node": releases.build(releases.LATEST),
+                "skein-admin": releases.build(releases.LATEST, "//ops/admin:skein-admin")}
+    release.install(*image_values(local_cluster.load_image(programs)),
                     "primaries=1", "tls.enabled=true", "tls.secretName=kv-tls")
     release.fill(KEYS)
     upgrade = ["upgrade", release.name, CHART, "--reuse-values", "--set=" + ",".join(image_values(local_cluster.image))]
-    with pytest.raises(Failed, match="tls-auto-reload-interval"):  # The running image would not restart.
-        release.namespace.helm(*upgrade, "--set=config.tls-auto-reload-interval=5")
     release.namespace.helm(*upgrade)
     images = {one["image"] for pod in release.pods().values() for one in pod["spec"]["containers"]}
     assert images == {local_cluster.image}

@@ -188,7 +188,7 @@ def test_https_comes_with_tls_and_leaves_probes_and_scrapers_alone(helm: Helm) -
     assert {"port": "https"} in objects["NetworkPolicy/kv-skein"]["spec"]["ingress"][2]["ports"]
     (endpoint,) = objects["PodMonitor/kv-skein"]["spec"]["podMetricsEndpoints"]
     assert node["readinessProbe"]["httpGet"]["port"] == endpoint["port"] == "http"
-    for value in ("tls.enabled=false", "https.enabled=false", "image.tag=0.3.0"):
+    for value in ("tls.enabled=false", "https.enabled=false"):
         assert "https" not in json.dumps(rendered(helm, TLS, value))
 
 
@@ -202,9 +202,9 @@ def test_a_scraper_can_verify_the_certificate(helm: Helm) -> None:
 
 
 @pytest.mark.parametrize("values, options", [
-    ("rollout.batchSize=null", ["--batch-size=1"]), ("rollout.batchSize=0,image.tag=0.4.0", []),
+    ("rollout.batchSize=null", ["--batch-size=1"]), ("rollout.batchSize=0,image.tag=0.5.0", ["--batch-size=0"]),
     ("rollout.batchSize=0,primaries=2000,replicasPerPrimary=0,writeCommit=disk", ["--batch-size=0"])])
-def test_the_batch_size_reaches_only_images_that_know_it(helm: Helm, values: str, options: list[str]) -> None:
+def test_the_batch_size_reaches_the_controller(helm: Helm, values: str, options: list[str]) -> None:
     containers = [pod["spec"]["containers"][0] for pod in pods_of(rendered(helm, values)).values()]
     (container,) = (one for one in containers if "roll" in one.get("args", ()))
     assert [word for word in container["args"] if word.startswith("--batch-size")] == options

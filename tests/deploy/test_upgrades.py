@@ -55,7 +55,6 @@ def test_from_the_chart_and_image_of_the_last_release(local_cluster: LocalCluste
     programs = {"skein-node": releases.build(releases.LATEST),
                 "skein-admin": releases.build(releases.LATEST, "//ops/admin:skein-admin")}
     release.install(*image_values(local_cluster.load_image(programs)))
-    release.upgrade()  # Its Job leaves a partition that Helm does not own.
     release.fill(KEYS)
     nodes = {node.pod: node.id for node in release.nodes()}
     release.chart = CHART

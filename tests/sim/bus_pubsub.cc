@@ -84,7 +84,7 @@ class SimPubSub::Endpoint final : public bus::RelayLinks {
   }
   void OnDown(LinkId link) {
     far_ends_.erase(link);
-    relay_.OnLinkDown(link, 0, now());
+    relay_.OnLinkDown(link, now());
   }
   // The delay is constant, which keeps the order. A frozen node receives nothing.
   void Transmit(LinkId link, std::function<void(Endpoint&, LinkId)> arrive) {

@@ -160,18 +160,6 @@ TEST_F(DiskFailoverCases, AManualFailoverOutlastsAVoteThatCannotBeSaved) {
   ExpectTakeover(3);
 }
 
-TEST_F(DiskFailoverCases, AReplicaOfAnEarlierReleaseIsElectedAfterAHang) {
-  world_.on_send = [](int from, int, bus::MessagePtr message) -> bus::MessagePtr {
-    if (from != 3 || !(message->has_ping() || message->has_pong())) return message;
-    auto older = std::make_shared<proto::BusMessage>(*message);
-    (older->has_ping() ? older->mutable_ping() : older->mutable_pong())->clear_disk_faults();
-    return older;
-  };
-  Form(3, 1);
-  BreakDisk(&world_, 0, {bus::kLogHangs, true});
-  EXPECT_TRUE(world_.RunUntil(2 * kDiskTestTimeoutMs, [&] { return world_.Accepts(3); }));
-}
-
 class QuorumDiskFailovers : public testing::TestWithParam<BadDisk> {};
 
 TEST_P(QuorumDiskFailovers, OnlyAReplicaWithAWorkingDiskIsAReasonToFailOver) {

@@ -124,14 +124,14 @@ TEST(FormationZones, AProposerThatDiedJoinsTheOthers) {
   for (uint64_t seed = 1; seed <= 20 && !HasFailure(); ++seed) LoseTheProposer(seed, true);
 }
 
-// Zones of unequal size, nodes that start within seconds; in some lives nodes of the release before, or that take no
-// part, or crash and come back, some without their disk.
+// Zones of unequal size, nodes that start within seconds; in some lives nodes that take no part,
+// or crash and come back, some without their disk.
 void Life(uint64_t seed) {
   bus::Random random(bus::Mix(seed ^ 0x7a6f6e65));
   const auto below = [&random](int64_t n) { return static_cast<int64_t>(random.Below(static_cast<uint64_t>(n))); };
   const auto primaries = static_cast<uint32_t>(1 + below(5)), replicas = static_cast<uint32_t>(below(3));
   const int wanted = static_cast<int>(primaries * (1 + replicas));
-  const bool idle = below(4) == 0, old = below(3) == 0, crashes = below(3) == 0;
+  const bool idle = below(4) == 0, crashes = below(3) == 0;
   const int nodes = wanted + (idle ? 1 : 0);
   std::vector<std::string> zones;
   zones.reserve(static_cast<size_t>(nodes));
@@ -147,8 +147,7 @@ void Life(uint64_t seed) {
     if (idle && n == nodes - 1) options->form_primaries = 0;
   };
   for (int n = 0; n < nodes; ++n) {
-    world.AddNode(false,
-                  old && below(2) == 0 && !(idle && n == nodes - 1) ? Release::kWithoutZones : Release::kPresent);
+    world.AddNode();
     world.Run(below(4) == 0 ? below(2000) : below(50));
   }
   std::vector<std::string> gone;
@@ -168,25 +167,15 @@ void Life(uint64_t seed) {
   }
   const std::string what = "seed " + std::to_string(seed) + ", " + std::to_string(primaries) + " primaries with " +
                            std::to_string(replicas) + " replicas" + (idle ? ", an idle node" : "") +
-                           (old ? ", old nodes" : "") + (crashes ? ", crashes: " : ": ");
-  // An old node may wait for one that takes no part: until it is upgraded.
-  if (idle && old) {
-    world.Run(20000);
-    for (int n = 0; n < nodes; ++n) world.Upgrade(n);
-  }
+                           (crashes ? ", crashes: " : ": ");
   ASSERT_TRUE(world.RunUntil(120000, [&] { return NotFormed(world, primaries, replicas).empty(); }))
-      << what << NotFormed(world, primaries, replicas) << "\n"
-      << world.Trace();
-  world.Run(2000);  // what is forgotten is so on disk
-  for (int n = 0; n < nodes; ++n) world.Upgrade(n);
-  ASSERT_TRUE(world.RunUntil(30000, [&] { return NotFormed(world, primaries, replicas).empty(); }))
       << what << NotFormed(world, primaries, replicas) << "\n"
       << world.Trace();
   world.Run(5000);
   ASSERT_EQ(world.failure(), "") << what << world.Trace();
   ASSERT_EQ(NotFormed(world, primaries, replicas), "") << what;
   if (idle) zones.pop_back();
-  if (!old && !crashes) {
+  if (!crashes) {
     ASSERT_EQ(StandingOf(world).confined, MustBeConfined(zones, primaries, replicas)) << what << world.Trace();
   }
 }

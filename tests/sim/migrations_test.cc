@@ -42,21 +42,6 @@ TEST(Migrations, ASourceThatImportsMeanwhilePausesNoLonger) {
   for (uint64_t seed : {2003280, 2008664}) EXPECT_EQ(RunMigrations(kMigrations + seed).failure, "");
 }
 
-TEST(Migrations, AnOlderReleaseTakesPartOnceItIsUpgraded) {
-  World world(1, {});
-  const int old = world.AddNode(/*bootstrap=*/true, Release::kFirst), target = world.AddNode();
-  world.Run(200);
-  world.Command(target, bus::MeetCommand{world.ip(old), 7000, 17000});
-  const auto expect = [&] {
-    world.Run(3000);
-    const bus::TransferCommand command{bus::TransferStep::kExpect, std::string(40, 'a'), world.id(old), {{0, 9}}};
-    return world.Command(target, command)->reply.text;
-  };
-  EXPECT_NE(expect().find("a release without atomic migration"), std::string::npos);
-  world.Upgrade(old);
-  EXPECT_EQ(expect(), "OK");
-}
-
 TEST(Migrations, PlantedErrorsAreSeen) {
   if (kSanitized) GTEST_SKIP() << "it is about the checks, in which sanitizers have nothing to find";
   for (JobPlant plant : {JobPlant::kServesGiven, JobPlant::kSweepsInDoubt, JobPlant::kNoFreeze, JobPlant::kNoDoubt}) {

@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "proto/bus.pb.h"
-#include "tests/sim/released.h"
 #include "tests/sim/world_parts.h"
 
 namespace skein::sim {
@@ -154,7 +153,6 @@ void World::CountSent(int n, const proto::BusMessage& message) {
 
 void World::Deliver(int n, const bus::SendEffect& send) {
   CountSent(n, *send.message);
-  SimNode& node = *nodes_[n];
   uint32_t index = *Place(n, send.link);
   if (index == 0 || !links_[index].up) return;
   SimLink& link = links_[index];
@@ -177,9 +175,6 @@ void World::Deliver(int n, const bus::SendEffect& send) {
     h.generation = link.generation;
     h.data = plant == Plant::kNone ? send.message : Tampered(send.message);
     if (on_send) h.data = on_send(n, to, send.message);
-    if (node.release != Release::kPresent) {
-      h.data = SaidBy(node.release, send.message, node.engine->topology()->slots_assigned != 0);
-    }
     wheel_.Add(at, std::move(h));
   }
 }
@@ -190,7 +185,6 @@ void World::Arrive(Happening& h) {
   int from = link.node[h.side], to = link.node[1 - h.side];
   if (IsCut(from, to)) return;
   auto message = std::static_pointer_cast<const proto::BusMessage>(std::move(h.data));
-  if (const Release release = nodes_[to]->release; release != Release::kPresent) message = ReadBy(release, message);
   const bool greets = message->has_hello();  // no other tells the address
   Feed(to, link.life[1 - h.side],
        bus::MessageEvent{link.id[1 - h.side], std::move(message), greets ? nodes_[from]->ip : std::string()});

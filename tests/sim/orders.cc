@@ -44,13 +44,13 @@ class Explorer {
     world.late_ms = orders_.late_ms;
     std::string alarm;
     world.on_note = [&](int n, const bus::NoteEffect& note) {
-      if (orders_.clusters < 2 && !orders_.released && note.text.find("another cluster") != std::string::npos) {
+      if (orders_.clusters < 2 && note.text.find("another cluster") != std::string::npos) {
         alarm = "node " + std::to_string(n) + " says: " + note.text;
       }
     };
     for (int n = 0; n < orders_.nodes; ++n) {
       const bool whole = n >= orders_.nodes - orders_.clusters;
-      world.AddNode(whole, whole && orders_.released ? Release::kFirst : Release::kPresent);
+      world.AddNode(whole);
     }
     if (orders_.clusters == 2) world.Run(500);  // they begin as what they are to stay
     const bool agreed = world.RunUntil(20000, [&] { return NotClusters(world, orders_.clusters).empty(); });

@@ -12,8 +12,7 @@ struct Orders {
   int clusters = 1;  // how many nodes, counted from the last, start with all slots
   int late = 2;      // the maximum number of delayed connections, messages and disk writes
   int64_t late_ms = 300;
-  uint64_t seed = 1;      // selects which node sends first
-  bool released = false;  // the nodes with slots run a release without cluster IDs
+  uint64_t seed = 1;  // selects which node sends first
 };
 
 // Tries every choice of delayed events, from startup until the nodes would agree without delays. A delay also holds

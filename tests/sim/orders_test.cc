@@ -22,10 +22,5 @@ TEST(Orders, OfTwoNodes) { Hold({.nodes = 2, .late = kSanitized ? 1 : 2}); }
 TEST(Orders, OfThreeNodes) { Hold({.nodes = 3, .late = kSanitized ? 1 : 2}); }
 TEST(Orders, OfFourNodes) { Hold({.nodes = 4, .late = 1}); }
 
-TEST(Orders, OfNewNodesAndOneOfTheReleasedVersion) {
-  uint64_t runs = 0;
-  EXPECT_EQ(Explore({.nodes = 3, .clusters = 1, .late = kSanitized ? 1 : 2, .released = true}, &runs), "");
-}
-
 }  // namespace
 }  // namespace skein::sim

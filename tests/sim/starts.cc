@@ -14,7 +14,6 @@ class Start {
     out_.failure = "seed " + std::to_string(seed) + ", ";
     nodes_ = 2 + static_cast<int>(random_.Below(random_.Below(8) == 0 ? 40 : 9));
     clusters_ = std::min(nodes_, Pick({0, 1, 1, 1, 1, 1, 2, 2}));
-    released_ = clusters_ == 1 && random_.Below(4) == 0;
   }
 
   Outcome Run() {
@@ -30,7 +29,7 @@ class Start {
     const int64_t begin = world_.now();
     for (int i = 0; i < nodes_; ++i) {
       world_.Run(std::max<int64_t>(0, begin + at[static_cast<size_t>(i)] - world_.now()));
-      world_.AddNode(whole.contains(i), released_ && whole.contains(i) ? Release::kFirst : Release::kPresent);
+      world_.AddNode(whole.contains(i));
     }
     for (int64_t crashes = random_.Below(4) == 0 ? 1 + Below(3) : 0; crashes > 0; --crashes) {
       world_.Run(Below(1000));
@@ -41,10 +40,6 @@ class Start {
     const int64_t calm = world_.now();
     world_.RunUntil(60000, [&] { return NotClusters(world_, clusters_).empty(); });
     out_.healed_ms = world_.now() - calm;
-    if (released_) {
-      for (int n = 0; n < nodes_; ++n) world_.Upgrade(n);
-      world_.RunUntil(10000, [&] { return NotClusters(world_, clusters_).empty(); });
-    }
     // And so it stays.
     if (NotClusters(world_, clusters_).empty()) world_.Run(3000 + 2 * world_.node_timeout_ms());
     std::string wrong = world_.failure().empty() ? NotClusters(world_, clusters_) : world_.failure();
@@ -78,7 +73,6 @@ class Start {
   void Trouble() {
     world_.on_note = [this](int n, const bus::NoteEffect& note) {
       if (note.text.find("another cluster") == std::string::npos) return;
-      if (released_ && world_.topology(n)->me().slot_count > 0) return;  // as ever
       alarm_ = "node " + std::to_string(n) + " says: " + note.text;
     };
     Faults& f = world_.faults;
@@ -105,7 +99,6 @@ class Start {
   World world_;
   Outcome out_;
   int nodes_ = 0, clusters_ = 0;
-  bool released_ = false;  // those with slots, until they are upgraded
   std::string alarm_;
 };
 

@@ -10,7 +10,6 @@
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 #include "tests/sim/keys.h"
-#include "tests/sim/released.h"
 #include "tests/sim/world_parts.h"
 
 namespace skein::sim {
@@ -114,24 +113,14 @@ bool World::RunUntil(int64_t ms, const std::function<bool()>& done) {
 
 // ---- Nodes
 
-int World::AddNode(bool bootstrap, Release release) {
+int World::AddNode(bool bootstrap) {
   int n = size();
   nodes_.push_back(std::make_unique<SimNode>());
   nodes_[n]->log = {{next_reign_++, 0}};
   if (bootstrap && std::exchange(whole_, true)) excused_.set();
   nodes_[n]->bootstrap = bootstrap;
-  nodes_[n]->release = release;
   Start(n, nullptr);
   return n;
-}
-
-void World::Upgrade(int n) {
-  SimNode& node = *nodes_[n];
-  if (node.release == Release::kPresent) return;
-  Crash(n);
-  if (node.disk != nullptr) SetDisk(&node, WrittenBy(node.release, node.disk));
-  node.release = Release::kPresent;
-  Start(n, node.disk);
 }
 
 void World::AddCluster(int primaries, int replicas, int without_slots) {

@@ -21,7 +21,6 @@
 #include "bus/state/slots.h"
 #include "tests/sim/data_plane.h"
 #include "tests/sim/member_pool.h"
-#include "tests/sim/released.h"
 #include "tests/sim/wheel.h"
 
 namespace skein::sim {
@@ -89,11 +88,10 @@ class World {
   ~World();
 
   // ---- Nodes
-  // Starts it at once; its address is 10.0.x.y. `bootstrap`: with all slots. `release`: until it is upgraded.
-  int AddNode(bool bootstrap = false, Release release = Release::kPresent);
+  // Starts it at once; its address is 10.0.x.y. `bootstrap`: with all slots.
+  int AddNode(bool bootstrap = false);
   // What is particular to a node's configuration, at each of its starts.
   std::function<void(int, bus::EngineOptions*)> configure;
-  void Upgrade(int n);
   // Starts a whole cluster from the state that it would have on disk: first `primaries` that share the slots, then as
   // many replicas, each of the next primary in turn. The last `without_slots` of the primaries get no share.
   void AddCluster(int primaries, int replicas, int without_slots = 0);

@@ -27,9 +27,8 @@ struct alignas(64) World::SimNode {
   uint32_t life = 0;                                // events meant for an earlier life are dropped
   bool up = false, frozen = false, healthy = true;  // healthy: its data plane
   int64_t clock_offset = 0, clock_ppm = 0, unix_offset = 1700000000000;
-  bool bootstrap = false;  // by its configuration
-  int64_t timeout_ms = 0;  // 0: that of the world
-  Release release = Release::kPresent;
+  bool bootstrap = false;          // by its configuration
+  int64_t timeout_ms = 0;          // 0: that of the world
   uint64_t bytes = 0;              // sent
   std::vector<uint32_t> links[2];  // by parity and rank of the LinkId: a place in links_, 0: gone
   std::string ip;

@@ -7,7 +7,7 @@ import pytest
 import peers
 
 FIXTURES = {"chromium", "minio", "tmpfs"}
-MARKERS = {"architectures", "deploy", "legacy", "legacy_0_2", "legacy_0_3", "upgrade"}
+MARKERS = {"architectures", "deploy", "upgrade"}
 # Parameter values that select a server. Redis 7.0 is always installed.
 SERVERS = ("redis-8.8", "valkey-9.1", "redis", "valkey", peers.redis, peers.valkey, peers.old_redis)
 

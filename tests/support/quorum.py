@@ -37,7 +37,7 @@ def await_in_sync(*copies: harness.Node) -> None:
 
 
 def await_verified(*replicas: harness.Node) -> None:
-    """Until they could replace a running primary. Nodes of earlier releases lack this check."""
+    """Until they could replace a running primary."""
     await_that(lambda: all(node.cluster_info().get("cluster_quorum_copy_verified") != "0" for node in replicas),
                lambda: logs(replicas))
 

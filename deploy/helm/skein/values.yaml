@@ -44,7 +44,7 @@ rollout:
   # A controller restarts the pods of all zones, but only while all others are healthy. README.md lists its rights.
   # false: Kubernetes restarts them without that check, and with zones only those of updateZone.
   guarded: true
-  # The most pods that it restarts at once; 0: as many as is safe. Images before 0.5.0 restart one at a time.
+  # The most pods that it restarts at once; 0: as many as is safe.
   batchSize: 1
 # Limits the restarts of an upgrade to this zone, or to "witness". "": all zones, or none with rollout.guarded=false.
 updateZone: ""
@@ -95,7 +95,7 @@ backup:
   maxAgeHours: 26      # the alert SkeinBackupTooOld fires after so long without a backup
   keep: 7              # how many; the oldest are deleted after a backup has succeeded
   sharedState: false   # include the shared users, with their password hashes, and settings
-  follow: false        # also archive every change there, for restore.toTime; needs an image of 0.4.0 or later
+  follow: false        # also archive every change there, for restore.toTime
   keepHours: 168       # with follow: how far back a restore can reach
   snapshotHours: 24    # with follow: the time between snapshots
   maxLagSeconds: 60    # with follow: the alert SkeinArchiveBehind fires at this lag
@@ -135,11 +135,11 @@ imagePullSecrets: []   # names of Secrets, for all images; global.imagePullSecre
 # longer.
 nodeTimeout: 5000
 # With writeCommit: quorum or quorum-memory, the milliseconds of silence after which a primary or replica is replaced:
-# at least 100, or 0 for nodeTimeout. An image before 0.4.0 needs 0, unless its tag is its version.
+# at least 100, or 0 for nodeTimeout.
 # null: 400, or nodeTimeout if that is raised above 5000.
 quorumTimeout: null
 # Users, function libraries and `skein-admin config set` belong to the whole cluster (cluster-shared-state). Needs the
-# container `reload`, which passes changes of the Secrets on. Needs an image of 0.4.0 or later.
+# container `reload`, which passes changes of the Secrets on.
 sharedState: false
 # Further directives, as in a configuration file; `skein-node --help` lists them. A list gives a line for each
 # element:

@@ -39,7 +39,7 @@ class BloomWriter {
     const auto value = ModuleBytes(FindToWrite(call_, key_), kBloomModule);
     if (!value) call_.reply->WrongType();
     value_ = value.value_or("");
-    return value && MayLogModule(call_, kBloomModule);
+    return value.has_value();
   }
   bool exists() const { return !value_.empty(); }
 

@@ -151,7 +151,7 @@ void Hello(Call& call) {
     r.Bulk(IsReplica(*call.node) && !client.proxied ? "replica" : "master");
   }
   r.Bulk("modules");
-  client.sentinel ? r.Array(0) : ReplyModuleList(r, *call.config, call.loop->topology());
+  client.sentinel ? r.Array(0) : ReplyModuleList(r, *call.config);
   if (!zone.empty()) {
     r.Bulk("availability_zone");
     r.Bulk(zone);

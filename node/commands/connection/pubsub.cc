@@ -96,9 +96,7 @@ void Channels(Call& call) {
 void NumPat(Call& call) {
   const auto peers = PeerAnswersOf(call);
   if (RefuseIncomplete(peers.get(), call.reply)) return;
-  // A node of release 0.4.0 reports only the number of its patterns.
-  call.reply->Integer(static_cast<int64_t>(NamesOf(call, Kind::kPattern).size()) +
-                      (peers != nullptr ? peers->count : 0));
+  call.reply->Integer(static_cast<int64_t>(NamesOf(call, Kind::kPattern).size()));
 }
 
 template <Kind kKind>

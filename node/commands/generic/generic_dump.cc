@@ -1,5 +1,5 @@
 // DUMP and RESTORE: values as serialized by the RDB format. RESTORE logs the payload of a collection, but
-// the bytes of a string: releases up to 0.3.0 would skip a RESTORE effect with a string.
+// the bytes of a string.
 #include <algorithm>
 #include <cstdint>
 #include <limits>
@@ -123,19 +123,11 @@ void RunDump(Call& call) {
                                                      .backlen = backlen}));
 }
 
-bool ReplicasRead(const Call& call, std::string_view payload) {
-  // Releases below this level reject the listpack back lengths that a newer payload may have.
-  constexpr uint8_t kShortBacklenLevel = 4;
-  return storage::EveryReleaseReads(payload) ||
-         (call.shard->effect_log().level() >= kShortBacklenLevel && storage::CanDowngradePayload(payload));
-}
-
 // Gives up the memory of a large payload on the way, so that the value is never held more than twice.
 void Store(Call& call, const Key& key, const RdbItem& item, storage::PayloadStorage* decoded, UnixMillis expire_at) {
   const std::string_view payload = call.argv[3];
   const bool in_payload = item.entry == nullptr && item.string.data() != decoded->bytes.data();
-  // Without a payload, the shard writes one that replicas of earlier releases can read.
-  const bool needed = in_payload || (!decoded->has_large_lzf && (item.entry == nullptr || ReplicasRead(call, payload)));
+  const bool needed = in_payload || !decoded->has_large_lzf;
   if (!needed && call.shard->effect_log().IsDisposable(payload)) storage::Discard(payload);
   const std::string_view kept = needed ? payload : std::string_view();
   if (item.entry == nullptr) {

@@ -201,7 +201,6 @@ void RunSort(Call& call) {
   if (entry != nullptr && !storage::IsSortable(*entry)) {
     return call.reply->WrongType();
   }
-  if (stores && !MayLogNew(call)) return;
   Texts texts;
   const size_t size = entry == nullptr ? 0 : storage::CountSortItems(*entry);
   const auto [begin, end] = Limit(o, size);

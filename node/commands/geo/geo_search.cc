@@ -92,7 +92,7 @@ void ReplyGeoMatches(ReplyWriter& reply, const GeoQuery& query, const GeoMatches
 void StoreGeoMatches(Call& call, GeoSyntax syntax, const GeoQuery& query, const GeoMatches& matches) {
   size_t bytes = 0;
   for (const GeoMatch& match : matches) bytes += match.member.member.size();
-  if (!MayLogNew(call) || !CheckAddressSpace(call, MemoryToWrite(bytes, matches.size()))) return;
+  if (!CheckAddressSpace(call, MemoryToWrite(bytes, matches.size()))) return;
   std::vector<ScoredMember> members;
   members.reserve(matches.size());
   for (const GeoMatch& match : matches) {

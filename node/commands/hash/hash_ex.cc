@@ -102,7 +102,7 @@ class Parser {
 
 void RunHgetex(Call& call) {
   Words words;
-  if (!MayBeHash(call) || !Parser(&call, /*sets=*/false).Parse(&words) || !MayLogNew(call)) return;
+  if (!MayBeHash(call) || !Parser(&call, /*sets=*/false).Parse(&words)) return;
   const Key key = call.key(1);
   const std::optional<LiveHash> hash = FindToChange(call, key, words.fields);
   const bool at_once = words.expiry == Words::Expiry::kAt && words.at <= call.shard->now();
@@ -128,7 +128,7 @@ void RunHgetex(Call& call) {
 
 void RunHsetex(Call& call) {
   Words words;
-  if (!Parser(&call, /*sets=*/true).Parse(&words) || !MayBeHash(call) || !MayLogNew(call)) return;
+  if (!Parser(&call, /*sets=*/true).Parse(&words) || !MayBeHash(call)) return;
   const Key key = call.key(1);
   const uint32_t db = call.caller.db;
   std::vector<std::string_view> fields;
@@ -154,7 +154,7 @@ void RunHsetex(Call& call) {
 
 void RunHgetdel(Call& call) {
   Args fields;
-  if (!MayBeHash(call) || !ParseFieldsAlone(call, &fields) || !MayLogNew(call)) return;
+  if (!MayBeHash(call) || !ParseFieldsAlone(call, &fields)) return;
   const Key key = call.key(1);
   const std::optional<LiveHash> hash = FindToChange(call, key, fields);
   ChangedFields changed(fields.size());

@@ -81,7 +81,7 @@ void Expire(Call& call, bool seconds, bool absolute) {
   Condition condition;
   Args fields;
   if (!ParseFieldExpiry(call, call.argv[2], seconds, absolute ? 0 : now, &at)) return;
-  if (!ParseRest(call, &condition, &fields) || !MayLogNew(call)) return;
+  if (!ParseRest(call, &condition, &fields)) return;
   const Key key = call.key(1);
   const std::optional<LiveHash> hash = FindToChange(call, key, fields);
   const bool past = at <= now;
@@ -144,7 +144,7 @@ void RunHpexpiretime(Call& call) { TimeToLive(call, /*seconds=*/false, /*left=*/
 void RunHpersist(Call& call) {
   constexpr int64_t kNoField = -2, kForEver = -1, kPersists = 1;
   Args fields;
-  if (!MayBeHash(call) || !ParseFieldsAlone(call, &fields) || !MayLogNew(call)) return;
+  if (!MayBeHash(call) || !ParseFieldsAlone(call, &fields)) return;
   const Key key = call.key(1);
   const std::optional<LiveHash> hash = FindToChange(call, key, fields);
   ChangedFields changed(fields.size());

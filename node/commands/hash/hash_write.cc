@@ -24,7 +24,7 @@ bool FindHash(Call& call, const Key& key, std::optional<LiveHash>* hash, Args as
     entry = call.shard->Find(call.caller.db, key, Touch::kNo);
   }
   if (std::optional<LiveHash> found = AsHash(call, entry, &refused)) hash->emplace(*found);
-  return !refused && MayLogNew(call);
+  return !refused;
 }
 
 // HSET and HMSET. False: the reply is an error.

@@ -29,7 +29,7 @@ void KeepOutermost(json::Matches* matches) {
 bool JsonWriter::Open() {
   if (!original_.Open(FindToWrite(call_, key_), call_.argv.back().size())) return false;
   base_size_ = original_.root().extent();
-  return MayLogModule(call_, storage::ModuleId::kJson);
+  return true;
 }
 
 json::Value JsonWriter::root() {

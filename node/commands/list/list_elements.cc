@@ -173,7 +173,6 @@ void RunLset(Call& call) {
   if (!ParseInt64(call.argv[2], &index)) return call.reply->NotAnInteger();
   uint64_t place;
   if (!Locate(index, list->size(), &place)) return call.reply->Error("ERR index out of range");
-  if (!MayLogNew(call)) return;
   storage::ListSet(call.shard->context(), call.caller.db, call.key(1), place, call.argv[3]);
   call.reply->Ok();
 }
@@ -187,7 +186,6 @@ void RunLinsert(Call& call) {
   if (!list) return call.reply->Integer(0);
   const std::vector<uint64_t> pivot = Find(*list, call.argv[3], {});
   if (pivot.empty()) return call.reply->Integer(-1);
-  if (!MayLogNew(call)) return;
   const auto size = static_cast<int64_t>(list->size());
   storage::ListInsert(call.shard->context(), call.caller.db, call.key(1), pivot[0] + (before ? 0 : 1), call.argv[4]);
   call.reply->Integer(size + 1);
@@ -206,7 +204,6 @@ void RunLrem(Call& call) {
   const std::optional<List> list = Write(call, &refused);
   if (refused) return;
   if (!list) return call.reply->Integer(0);
-  if (!MayLogNew(call)) return;
   call.reply->Integer(static_cast<int64_t>(
       storage::ListRemove(call.shard->context(), call.caller.db, call.key(1), count, call.argv[3])));
 }
@@ -219,7 +216,6 @@ void RunLtrim(Call& call) {
   const std::optional<List> list = Write(call, &refused);
   if (refused) return;
   if (list) {
-    if (!MayLogNew(call)) return;
     const Range range(start, stop, list->size());
     const bool none = range.first == range.last;
     storage::ListTrim(call.shard->context(), call.caller.db, call.key(1), none ? 1 : range.first,

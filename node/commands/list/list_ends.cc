@@ -32,7 +32,6 @@ void Push(Call& call, ListEnd end, bool only_if_there) {
   const bool there = AsList(call, FindToWrite(call, key), &refused).has_value();
   if (refused) return;
   if (!there && only_if_there) return call.reply->Integer(0);
-  if (!MayLogNew(call)) return;
   call.reply->Integer(
       static_cast<int64_t>(storage::ListPush(call.shard->context(), call.caller.db, key, end, call.argv.subspan(2))));
 }
@@ -70,7 +69,6 @@ void Pop(Call& call, ListEnd end) {
   if (refused) return;
   if (!list) return counted ? call.reply->NullArray() : call.reply->Null();
   if (count == 0) return call.reply->Array(0);
-  if (!MayLogNew(call)) return;
   if (counted) return PopSeveral(call, key, *list, end, static_cast<uint64_t>(count));
   ReplyElement(call, list->At(end == ListEnd::kLeft ? 0 : list->size() - 1));
   storage::ListPop(call.shard->context(), call.caller.db, key, end, 1);
@@ -107,7 +105,7 @@ void Move(Call& call, ListEnd from_end, ListEnd to_end, std::optional<int64_t> t
     return;
   }
   AsList(call, FindToWrite(call, to), &refused);
-  if (refused || !MayLogNew(call)) return;
+  if (refused) return;
   ListElement::Scratch scratch;
   const ListElement outermost = list->At(from_end == ListEnd::kLeft ? 0 : list->size() - 1);
   const std::string_view stored = outermost.text(&scratch);
@@ -207,7 +205,7 @@ void MoveBatch(Call& call, bool blocking) {
     return;
   }
   AsList(call, FindToWrite(call, Key(call.argv[2])), &refused);
-  if (refused || !MayLogNew(call)) return;
+  if (refused) return;
   std::string text;
   std::vector<std::string_view> elements = CopyListEnd(call, *list, move->from, std::min(wanted, list->size()), &text);
   if (elements.empty()) return;

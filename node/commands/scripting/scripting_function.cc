@@ -27,7 +27,6 @@ namespace skein::node {
 namespace {
 
 using Policy = FunctionCache::Policy;
-constexpr uint8_t kLibraryLevel = 2;
 
 void TooManyWords(Call& call) {
   call.reply->Error("ERR unknown subcommand or wrong number of arguments for '" + std::string(call.argv[1]) +
@@ -55,7 +54,6 @@ void Install(Call& call, Args sources, Policy policy, std::string answer = "") {
     for (const std::string_view source : sources) status.Update(NameOfLibrary(source).status());
   }
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
-  if (!MayLogNew(call, kLibraryLevel)) return;
   policy == Policy::kFlush ? call.shard->library_store().Reset(sources) : call.shard->library_store().Set(sources);
   write(*call.reply);
 }
@@ -71,7 +69,6 @@ void Load(Call& call) {
 
 void Delete(Call& call) {
   if (IsShared(call)) return ChangeSharedState(call, LibraryEditor::Delete(call.argv[2]));
-  if (!MayLogNew(call, kLibraryLevel)) return;
   call.shard->library_store().Delete(call.argv[2]) ? call.reply->Ok() : call.reply->Error("ERR Library not found");
 }
 

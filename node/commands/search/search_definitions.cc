@@ -39,7 +39,6 @@ absl::Status CheckNewJsonPaths(const search::Definition& definition, size_t old_
 void StoreIndexes(SearchCall& context, const search::IndexRegistry& registry, std::span<const std::string_view> names) {
   Call& call = context.call;
   call.shard = context.service.shards().at(storage::kLibraryShard).shard();
-  if (!MayLogNew(call, storage::kIndexLevel)) return;
   for (const std::string_view name : names) {
     const search::RegisteredIndex index = *registry.Find(name);
     call.shard->index_store().Set({search::CanonicalArguments(*index.definition), registry.AliasesOf(index.id)});

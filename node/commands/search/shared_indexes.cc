@@ -12,7 +12,6 @@
 #include "node/api/refusals.h"
 #include "node/api/session.h"
 #include "node/catalog/catalog_service.h"
-#include "node/commands/module_list.h"
 #include "node/commands/server/shared_change.h"
 #include "node/config/check.h"
 #include "node/config/text.h"
@@ -23,13 +22,7 @@ namespace {
 
 absl::Status CheckClusterCanSearch(const Call& call) {
   const Config& config = *call.config;
-  const bus::Topology* const topology = call.loop->topology();
-  if (topology == nullptr) return absl::UnavailableError(kLoading);
-  if (const bus::TopologyNode* const older = FindMemberWithoutSearch(*topology)) {
-    return absl::FailedPreconditionError(Cat("ERR Search in a sharded cluster needs Skein 0.5.0 on all nodes: upgrade ",
-                                             AddressText(*older),
-                                             ", or remove it with CLUSTER FORGET if it is gone for good"));
-  }
+  if (call.loop->topology() == nullptr) return absl::UnavailableError(kLoading);
   if (config.cluster_shared_state) return absl::OkStatus();
   const bool trusted = HasClusterSecret(config) || config.tls_cluster;
   return absl::FailedPreconditionError(

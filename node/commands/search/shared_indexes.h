@@ -12,8 +12,7 @@
 namespace skein::node {
 
 // Returns the cluster's definitions from this node's catalog. An index ID is valid only on this node, and lasts as long
-// as its index. Fails without shared state, while any member runs an older release, or while this node lacks the
-// catalog.
+// as its index. Fails without shared state, or while this node lacks the catalog.
 absl::StatusOr<std::shared_ptr<const search::IndexRegistry>> SharedIndexes(Call& call);
 
 // Runs FT.CREATE, FT.ALTER, FT.DROPINDEX or FT.ALIAS* as a session command, and defers the reply unless it fails. It

@@ -87,7 +87,7 @@ void Shutdown(Call& call) {
   if (!call.node->shutdown().Request(std::move(request)).ok()) refuse();
 }
 
-void ModuleList(Call& call) { ReplyModuleList(*call.reply, *call.config, call.loop->topology()); }
+void ModuleList(Call& call) { ReplyModuleList(*call.reply, *call.config); }
 
 void ModuleHelp(Call& call) {
   static constexpr std::string_view kLines[] = {

@@ -143,7 +143,7 @@ void Cpu(const InfoView& v) {
 }
 
 void Modules(const InfoView& v) {
-  for (const std::string_view name : ModuleNames(*v.config, v.node->topology().get())) {
+  for (const std::string_view name : ModuleNames(*v.config)) {
     v.Line("module", fmt::format("name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]", name, kModuleVersion));
   }
 }

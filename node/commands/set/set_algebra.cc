@@ -39,7 +39,7 @@ void Reply(Call& call, SetOperation operation) {
 void Store(Call& call, SetOperation operation) {
   const Args keys = call.argv.subspan(2);
   Sets sets;
-  if (!FindSets(call, keys, &sets) || !MayLogNew(call)) return;
+  if (!FindSets(call, keys, &sets)) return;
   if (!CheckCombinationMemory(call, operation, sets, /*stores=*/true)) return;
   const uint64_t size =
       storage::StoreSetCombination(*call.shard, {call.caller.db, call.key(1)}, operation, {keys, sets});

@@ -21,7 +21,7 @@ void RunSadd(Call& call) {
   const Key key = call.key(1);
   bool refused;
   AsSet(call, FindToWrite(call, key), &refused);
-  if (refused || !MayLogNew(call)) return;
+  if (refused) return;
   call.reply->Integer(
       static_cast<int64_t>(storage::SetAdd(call.shard->context(), call.caller.db, key, call.argv.subspan(2), "sadd")));
 }
@@ -30,7 +30,7 @@ void RunSrem(Call& call) {
   const Key key = call.key(1);
   bool refused;
   const std::optional<Set> set = AsSet(call, FindToWrite(call, key), &refused);
-  if (refused || !MayLogNew(call)) return;
+  if (refused) return;
   if (!set) return call.reply->Integer(0);
   call.reply->Integer(static_cast<int64_t>(
       storage::SetRemove(call.shard->context(), call.caller.db, key, call.argv.subspan(2), "srem")));
@@ -46,7 +46,7 @@ void RunSmove(Call& call) {
   bool refused;
   const std::optional<Set> set = AsSet(call, source, &refused);
   if (!refused) AsSet(call, destination, &refused);
-  if (refused || !MayLogNew(call)) return;
+  if (refused) return;
   const bool there = set->Contains(member[0]);
   if (there && source != destination) {
     storage::SetRemove(call.shard->context(), call.caller.db, from, member, "srem");

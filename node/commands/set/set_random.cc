@@ -34,7 +34,7 @@ void PopSeveral(Call& call) {
   const std::optional<Set> set = AsSet(call, FindToWrite(call, key), &refused);
   if (refused) return;
   if (!set || count == 0) return call.reply->Set(0);
-  if (!MayLogNew(call) || !CheckDrawMemory(call, set->size(), count)) return;
+  if (!CheckDrawMemory(call, set->size(), count)) return;
   const bool all = static_cast<uint64_t>(count) >= set->size();
   const std::vector<uint64_t> places = DrawDifferent(set->size(), all ? 0 : count);
   const auto for_each_chosen = [&](const auto& visit) {
@@ -64,7 +64,6 @@ void RunSpop(Call& call) {
   const std::optional<Set> set = AsSet(call, FindToWrite(call, key), &refused);
   if (refused) return;
   if (!set) return call.reply->Null();
-  if (!MayLogNew(call)) return;
   IntText scratch;
   const std::string_view chosen = set->At(RandomBelow(set->size()), &scratch);
   if (!CheckAddressSpace(call, MemoryToWrite(chosen.size(), 1))) return;

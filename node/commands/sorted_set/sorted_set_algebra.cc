@@ -114,7 +114,7 @@ void ReplyCombination(Call& call, SetOperation operation) {
 
 void StoreCombination(Call& call, SetOperation operation) {
   CombinationQuery query;
-  if (!query.Read(call, operation, /*counted=*/2, /*stores=*/true, /*counts=*/false) || !MayLogNew(call)) return;
+  if (!query.Read(call, operation, /*counted=*/2, /*stores=*/true, /*counts=*/false)) return;
   if (!CheckCombinationMemory(call, operation, query.operands().values, /*stores=*/true)) return;
   const uint64_t size = storage::StoreSortedSetCombination(*call.shard, {call.caller.db, call.key(1)}, operation,
                                                            query.operands(), query.scoring());

@@ -129,7 +129,7 @@ void AddToSortedSet(Call& call, const AddOptions& options, std::span<const Score
   const Key key = call.key(1);
   bool refused;
   const std::optional<SortedSet> set = AsSortedSet(call, FindToWrite(call, key), &refused);
-  if (refused || !MayLogNew(call)) return;
+  if (refused) return;
   Additions additions(set, members.size());
   int64_t added = 0, changed = 0;
   bool taken = false;  // of the last one
@@ -164,7 +164,7 @@ void RunZrem(Call& call) {
   const Key key = call.key(1);
   bool refused;
   const std::optional<SortedSet> set = AsSortedSet(call, FindToWrite(call, key), &refused);
-  if (refused || !MayLogNew(call)) return;
+  if (refused) return;
   if (!set) return call.reply->Integer(0);
   const uint64_t gone =
       storage::SortedSetRemove(call.shard->context(), call.caller.db, key, call.argv.subspan(2), "zrem");

@@ -47,7 +47,6 @@ void PopOfOne(Call& call, bool greatest) {
   const std::optional<SortedSet> set = AsSortedSet(call, FindToWrite(call, key), &refused);
   if (refused) return;
   if (!set || count == 0) return call.reply->Array(0);
-  if (!MayLogNew(call)) return;
   // Pairs only where there may be several.
   const bool in_pairs = counted && call.reply->resp() > 2;
   Pop(

@@ -197,7 +197,7 @@ void Remove(Call& call, By by, std::string_view event) {
   const Key key = call.key(1);
   bool refused;
   const std::optional<SortedSet> set = AsSortedSet(call, FindToWrite(call, key), &refused);
-  if (refused || !MayLogNew(call)) return;
+  if (refused) return;
   const RankRange found = set ? range.In(*set, /*backwards=*/false) : RankRange();
   storage::SortedSetRemoveRange(call.shard->context(), call.caller.db, key, found.begin, found.end, event);
   call.reply->Integer(static_cast<int64_t>(found.size()));
@@ -218,7 +218,7 @@ void RunZrangestore(Call& call) {
   const storage::Entry* const source = FindToRead(call, Key(call.argv[2]));
   bool refused;
   const std::optional<SortedSet> set = AsSortedSet(call, source, &refused);
-  if (refused || !MayLogNew(call)) return;
+  if (refused) return;
   const RankRange ranks = set ? query.In(*set) : RankRange();
   if (ranks.size() != 0 && storage::MayRefuseMemory()) {
     size_t bytes = 0;

@@ -107,12 +107,6 @@ void StandbySetRole(Call& call) {
   if (!CanHaveStandbyRole(call) || !MayChangeStandby(call)) return;
   const std::optional<StandbyRole> role = StandbyRole::Parse(call.argv.subspan(2));
   if (!role) return call.reply->SyntaxError();
-  const auto is_older = [](const bus::TopologyNode& node) {
-    return !node.handshake && !node.capabilities.Has(bus::Capability::kStandbyRole);
-  };
-  if (role->gate().read_only() && std::ranges::any_of(call.loop->topology()->nodes, is_older)) {
-    return call.reply->Error("ERR A node runs an older release, and would accept writes: upgrade all nodes first");
-  }
   const bool changes = call.node->catalog()->standby().gate() != role->gate();
   ChangeSharedState(call, SetStandbyRoleEdit(*role, std::string(call.argv[7])), &ReplyWriter::Ok,
                     changes ? NoteStandbyRole(call, role->name) : nullptr);

@@ -67,8 +67,6 @@ class StandbyShards {
       if (std::to_string(gate->standby.generation) != call_.argv[2]) return "TRYAGAIN This node is changing its role";
       if (!gate->is_primary()) return kReadOnly;
       if (gate->guard.any() || shard->loading()) return kLoading;
-      if (shard->effect_log().level() < storage::kWholeDatabaseLevel)
-        return "TRYAGAIN A replica runs an older release, or has not connected yet";
       const absl::Status room = shard->MayWrite();
       if (absl::IsUnavailable(room)) return "TRYAGAIN Writes are waiting for the disk or for memory";
       if (!room.ok()) return std::string(TextOf(room));

@@ -172,9 +172,8 @@ const storage::ConsumerGroup* FindSubcommandGroup(Call& call, const Stream& stre
   return nullptr;
 }
 
-bool MayChangeGroup(Call& call, std::string_view name) {
-  if (!storage::SharedName::Fits(name)) return Refuse(call, "ERR the name of a group or consumer must be below 4 GiB");
-  return MayLogNew(call, storage::kGroupLevel);
+bool CheckGroupName(Call& call, std::string_view name) {
+  return storage::SharedName::Fits(name) || Refuse(call, "ERR the name of a group or consumer must be below 4 GiB");
 }
 
 void SeeConsumer(Call& call, const storage::GroupRef& ref, const storage::ConsumerGroup& group, std::string_view name) {

@@ -89,8 +89,8 @@ const storage::ConsumerGroup* FindGroup(Call& call, const std::optional<storage:
                                         std::string_view name, std::string_view suffix = {});
 // The same for XGROUP and XINFO, which word the error differently. Key and group follow the subcommand.
 const storage::ConsumerGroup* FindSubcommandGroup(Call& call, const storage::Stream& stream);
-// Whether effects on groups may be logged, and a group or consumer may have this name.
-bool MayChangeGroup(Call& call, std::string_view name = {});
+// Whether a group or consumer may have this name.
+bool CheckGroupName(Call& call, std::string_view name);
 // Notes an attempt that gave a consumer nothing, and creates the consumer if needed. Invalidates `group`.
 void SeeConsumer(Call& call, const storage::GroupRef& ref, const storage::ConsumerGroup& group, std::string_view name);
 // The time of deliveries and of consumers' activity.

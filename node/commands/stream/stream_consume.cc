@@ -343,7 +343,7 @@ void RunXreadgroup(Call& call) {
       return;
     if (!ParseGroupStart(call, read.ids[i], &source.after)) return;
   }
-  if (!streams::MayChangeGroup(call, read.consumer)) return;
+  if (!streams::CheckGroupName(call, read.consumer)) return;
   ReadBudget budget(read.max_count, read.max_size);
   AllServed all;
   for (const GroupSource& source : sources) {

@@ -15,7 +15,7 @@ using storage::ConsumerGroup;
 using storage::GroupPosition;
 using storage::Key;
 using storage::Stream;
-using streams::MayChangeGroup;
+using streams::CheckGroupName;
 using streams::Refuse;
 
 constexpr size_t kFirstGroupOption = 5;
@@ -85,7 +85,7 @@ void RunXgroupCreate(Call& call) {
   if (stream && stream->groups().Find(name) != nullptr) {
     return call.reply->Error("BUSYGROUP Consumer Group name already exists");
   }
-  if (!MayChangeGroup(call, name)) return;
+  if (!CheckGroupName(call, name)) return;
   storage::GroupCreate(call.shard->context(), {call.caller.db, key, name}, position);
   call.reply->Ok();
 }
@@ -96,7 +96,7 @@ void RunXgroupSetId(Call& call) {
   std::optional<Stream> stream;
   if (!ParseGroupOptions(call, /*creates=*/false, &o) || FindExistingGroup(call, key, &stream) == nullptr) return;
   GroupPosition position;
-  if (!ParsePosition(call, /*creates=*/false, stream->counters(), o, &position) || !MayChangeGroup(call)) return;
+  if (!ParsePosition(call, /*creates=*/false, stream->counters(), o, &position)) return;
   storage::GroupSetPosition(call.shard->context(), {call.caller.db, key, call.argv[3]}, position);
   call.reply->Ok();
 }
@@ -106,7 +106,6 @@ void RunXgroupDestroy(Call& call) {
   std::optional<Stream> stream;
   if (!FindStreamOfGroups(call, key, /*required=*/true, &stream)) return;
   if (stream->groups().Find(call.argv[3]) == nullptr) return call.reply->Integer(0);
-  if (!MayChangeGroup(call)) return;
   storage::GroupDestroy(call.shard->context(), {call.caller.db, key, call.argv[3]});
   call.reply->Integer(1);
 }
@@ -118,7 +117,7 @@ void RunXgroupCreateConsumer(Call& call) {
   const ConsumerGroup* const group = FindExistingGroup(call, key, &stream);
   if (group == nullptr) return;
   if (group->consumers().Find(name) != nullptr) return call.reply->Integer(0);
-  if (!MayChangeGroup(call, name)) return;
+  if (!CheckGroupName(call, name)) return;
   streams::SeeConsumer(call, {call.caller.db, key, call.argv[3]}, *group, name);
   call.reply->Integer(1);
 }
@@ -130,7 +129,6 @@ void RunXgroupDelConsumer(Call& call) {
   if (group == nullptr) return;
   const storage::Consumer* const consumer = group->consumers().Find(call.argv[4]);
   if (consumer == nullptr) return call.reply->Integer(0);
-  if (!MayChangeGroup(call)) return;
   call.reply->Integer(static_cast<int64_t>(consumer->pending.size()));
   storage::GroupDeleteConsumer(call.shard->context(), {call.caller.db, key, call.argv[3]}, call.argv[4]);
 }

@@ -181,16 +181,6 @@ TEST_F(ConsumerGroups, NeedLevelThree) {
   h_.Run("XREADGROUP GROUP g a COUNT 1 STREAMS s >");
   h_.Run({"RESTORE", "t", "0", Payload("s")});
   EXPECT_EQ(h_.log(0).records.back().level, 3);
-  h_.shard(0).effect_log().set_level(2);
-  for (const char* write :
-       {"XGROUP CREATE s h 0", "XGROUP SETID s g 0", "XGROUP DESTROY s g", "XACK s g 1", "XGROUP CREATECONSUMER s g b",
-        "XGROUP DELCONSUMER s g a", "XCLAIM s g b 0 1", "XREADGROUP GROUP g a STREAMS s >", "XAUTOCLAIM s g b 0 0",
-        "XNACK s g FAIL IDS 1 1", "XACKDEL s g IDS 1 1", "XDELEX s DELREF IDS 1 1", "XTRIM s MAXLEN 0 ACKED",
-        "XADD s DELREF MAXLEN 0 3 f v", "XADD s IDMP p i * f v", "XCFGSET s IDMP-MAXSIZE 5"}) {
-    EXPECT_TRUE(h_.Run(write).starts_with("-ERR a replica")) << write;
-  }
-  EXPECT_TRUE(h_.Run({"RESTORE", "u", "0", Payload("s")}).starts_with("-ERR a replica"));
-  EXPECT_EQ(Effects("XADD s 3 f v"), "XADD s 3-0 f v");
 }
 
 TEST_F(ConsumerGroups, MalformedEffectsAreRefused) {

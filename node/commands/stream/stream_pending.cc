@@ -286,7 +286,6 @@ void RunXack(Call& call) {
   for (const std::string_view word : call.argv.subspan(3)) {
     if (!streams::ParseId(call, word, &ids.emplace_back())) return;
   }
-  if (!streams::MayChangeGroup(call)) return;
   call.reply->Integer(
       static_cast<int64_t>(storage::GroupAcknowledge(call.shard->context(), {call.caller.db, key, call.argv[2]}, ids)));
 }
@@ -310,7 +309,7 @@ void RunXclaim(Call& call) {
   Args words = call.argv.subspan(5);
   absl::InlinedVector<StreamId, 16> ids;
   for (StreamId id; !words.empty() && streams::IsId(words[0], &id); words = words.subspan(1)) ids.push_back(id);
-  if (!ParseClaimOptions(call, words, &o) || !streams::MayChangeGroup(call, call.argv[3])) return;
+  if (!ParseClaimOptions(call, words, &o) || !streams::CheckGroupName(call, call.argv[3])) return;
   Claim claim(call, *stream, *group, o);
   std::map<StreamId, Delivery> earlier;  // an ID that is repeated is claimed again
   for (const StreamId& id : ids) {
@@ -336,7 +335,7 @@ void RunXautoclaim(Call& call) {
   const Key key = call.key(1);
   std::optional<Stream> stream;
   const ConsumerGroup* const group = FindNamedGroup(call, key, &stream);
-  if (group == nullptr || !streams::MayChangeGroup(call, call.argv[3])) return;
+  if (group == nullptr || !streams::CheckGroupName(call, call.argv[3])) return;
   Claim claim(call, *stream, *group, o);
   StreamId cursor;  // 0-0: the end was reached
   int64_t attempts = count * kAttemptsPerClaim;
@@ -372,7 +371,6 @@ void RunXnack(Call& call) {
     count = o.CountAfter(count);
     released.push_back({id, 0, count});
   }
-  if (!streams::MayChangeGroup(call)) return;
   storage::GroupRelease(call.shard->context(), {call.caller.db, key, call.argv[2]}, released);
   call.reply->Integer(static_cast<int64_t>(released.size()));
 }

@@ -73,7 +73,6 @@ void RunXcfgset(Call& call) {
   ProducerSettings after = before;
   if (!ParseProducerLimits(call, call.argv.subspan(2), &after.limits)) return;
   if (after != before) {
-    if (!MayLogNew(call, storage::kGroupLevel)) return;
     storage::ProducersSet(call.shard->context(), call.caller.db, key, after);
   }
   call.reply->Ok();

@@ -123,7 +123,6 @@ void DeleteEntries(Call& call, Args words, std::optional<std::string_view> group
   for (const std::string_view word : o.ids) {
     if (!streams::ParseId(call, word, &ids.emplace_back())) return;
   }
-  if (!MayLogNew(call, stream->groups().empty() ? storage::kStreamLevel : storage::kGroupLevel)) return;
   call.reply->Array(ids.size());
   std::set<StreamId> seen;
   for (const StreamId id : ids) {

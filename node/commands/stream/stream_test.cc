@@ -51,11 +51,6 @@ TEST(Streams, NeedLevelTwo) {
   h.Run("XADD s 1 f v");
   ASSERT_EQ(h.Run({"RESTORE", "t", "0", Dump(h, "s")}), "+OK\r\n");
   for (const auto& record : h.log(0).records) EXPECT_EQ(record.level, 2);
-  h.shard(0).effect_log().set_level(1);
-  for (const char* write : {"XADD s 2 f v", "XDEL s 1", "XTRIM s MAXLEN 0", "XSETID s 5"}) {
-    EXPECT_TRUE(h.Run(write).starts_with("-ERR a replica")) << write;
-  }
-  EXPECT_TRUE(h.Run({"RESTORE", "u", "0", Dump(h, "s")}).starts_with("-ERR a replica"));
 }
 
 TEST(Streams, ApproximateTrimsGoByNodes) {

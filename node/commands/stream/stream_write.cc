@@ -14,7 +14,6 @@ namespace skein::node {
 namespace {
 
 using storage::Key;
-using storage::kStreamLevel;
 using storage::Stream;
 using storage::StreamId;
 using streams::AsStream;
@@ -98,10 +97,6 @@ uint64_t LimitOf(const Config& config, const Options& o) {
 // Whether the trim must look at consumer groups.
 bool MindsGroups(const Stream& stream, const Options& o) {
   return o.references.value_or(References::kKeep) != References::kKeep && !stream.groups().empty();
-}
-
-bool MayLogTrim(Call& call, const std::optional<Stream>& stream, const Options& o) {
-  return MayLogNew(call, o.idempotence || (stream && MindsGroups(*stream, o)) ? storage::kGroupLevel : kStreamLevel);
 }
 
 // Returns how many entries went.
@@ -199,7 +194,6 @@ void AddStreamEntry(Call& call, bool logged) {
   const std::optional<Stream> stream = AsStream(call, FindToWrite(call, key), &refused);
   if (refused) return;
   if (!stream && !a.options.creates) return call.reply->Null();
-  if (!MayLogTrim(call, stream, a.options)) return;
   if (const auto earlier = stream && a.options.idempotence ? EarlierId(call, *stream, a, logged) : std::nullopt) {
     streams::CountDuplicate(call, key, *stream);
     return streams::ReplyId(call, *earlier);
@@ -275,7 +269,7 @@ void RunXtrim(Call& call) {
   const std::optional<Stream> stream = AsStream(call, FindToWrite(call, key), &refused);
   if (refused) return;
   if (!stream) return call.reply->Integer(0);
-  if (MayLogTrim(call, stream, o)) call.reply->Integer(static_cast<int64_t>(Trim(call, key, *stream, o)));
+  call.reply->Integer(static_cast<int64_t>(Trim(call, key, *stream, o)));
 }
 
 void RunXdel(Call& call) {
@@ -288,7 +282,6 @@ void RunXdel(Call& call) {
   for (const std::string_view word : call.argv.subspan(2)) {
     if (!ParseId(call, word, &ids.emplace_back())) return;
   }
-  if (!MayLogNew(call, kStreamLevel)) return;
   call.reply->Integer(static_cast<int64_t>(storage::StreamDelete(call.shard->context(), call.caller.db, key, ids)));
 }
 
@@ -300,7 +293,7 @@ void RunXsetid(Call& call) {
   const std::optional<Stream> stream = AsStream(call, FindToWrite(call, key), &refused);
   if (refused) return;
   if (!stream) return call.reply->NoSuchKey();
-  if (!CheckCounters(call, *stream, given) || !MayLogNew(call, kStreamLevel)) return;
+  if (!CheckCounters(call, *stream, given)) return;
   storage::StreamCounters counters = stream->counters();
   counters.last_id = given.last_id;
   if (given.max_deleted_id != StreamId()) counters.max_deleted_id = given.max_deleted_id;

@@ -74,7 +74,7 @@
  * @property {number} epoch
  * @property {number} slot_count
  * @property {number[]} slots first, last, first, last, …
- * @property {Says} [says] missing: it does not answer, or is of an older version
+ * @property {Says} [says] missing: it does not answer
  */
 
 /** @typedef {{node: string, unix_ms: number, micros: number, text: string, client?: string}} Slow */

@@ -219,7 +219,7 @@ void FlowMachine::On(const Answered& event, Step& step) {
   step.Emit(ShowContact{continues ? step.now_ms : -1});
   if (!continues && !link_.fetches()) step.Emit(ShowOutdated{related ? event.common : step.view->data_end()});
   link_.run_id = event.run_id;
-  step.Emit(ShowCommitted{event.reports_commits ? std::optional<Lsn>(0) : std::nullopt});
+  step.Emit(ShowCommitted{0});
   step.Emit(Announce::kRunId);
   if (event.kind == Kind::kParted) return OnDiverged(event.common, step);
   if (event.kind == Kind::kShape) return OnOtherShape(event.shape, step);

@@ -40,7 +40,7 @@ class FlowRig final : public View {
   }
   FlowRig& Answer(Kind kind, std::optional<Replacement> relation = Replacement::kSameData, const char* run_id = "run") {
     request = machine.MakeRequest(*this);
-    return On(Answered{kind, run_id, /*common=*/60, {4, 16}, 0, true, relation, true, true});
+    return On(Answered{kind, run_id, /*common=*/60, {4, 16}, 0, relation, true, true});
   }
   FlowRig& Continue() { return Answer(Kind::kContinue).On(Opened{false}); }
   FlowRig& Synchronize() { return Answer(Kind::kFull).On(Opened{true}).On(SnapshotBegun{}); }

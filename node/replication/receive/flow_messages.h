@@ -130,7 +130,6 @@ struct Answered {
   Lsn common = 0;
   Shape shape = {};
   int64_t snapshot_ms = 0;
-  bool reports_commits = true;
   // `relation` is unset if it can only be derived from the primary's history, which a kKnows answer provides.
   std::optional<Replacement> relation = {};
   bool has_keys = false, shard_has_slots = false;

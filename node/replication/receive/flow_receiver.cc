@@ -50,7 +50,6 @@ flow::Answered EventOfAnswer(const FlowContext& context, const LogsyncAnswer& an
           .common = answer.common,
           .shape = {answer.shards, answer.databases},
           .snapshot_ms = answer.snapshot_ms,
-          .reports_commits = answer.version >= kCommitFlowVersion,
           .relation = relation,
           .has_keys = origins.has_keys(),
           .shard_has_slots = origins.shard_has_slots(),
@@ -390,14 +389,15 @@ AckPayload FlowReceiver::Position() const {
   const Surroundings view(this);
   if (!machine_.Follows(view) || !view.units_complete()) return {};
   return {machine_.end(), loop_->config().appendonly && !loop_->commits().logged() ? 0 : host_->log()->durable(),
-          machine_.link().upstream.term != 0 && loop_->AcksInMemory()};
+          machine_.link().upstream.term != 0 && loop_->commits().confirms_applied()};
 }
 
 void FlowReceiver::AwaitDurable() {
-  if (machine_.link().upstream.term == 0 || loop_->AcksInMemory() || !machine_.Follows(Surroundings(this))) return;
+  if (machine_.link().upstream.term == 0 || loop_->commits().confirms_applied() ||
+      !machine_.Follows(Surroundings(this)))
+    return;
   const storage::Lsn end = machine_.end();
   if (host_->log()->durable() >= end || std::exchange(awaited_, end) == end) return;
-  if (loop_->commits().confirms_applied()) host_->log()->AskSync(end);  // an older primary counts only syncs
   loop_->commits().waits().AddDisk(host_->index, end, /*session_id=*/0, /*wait=*/false);
 }
 

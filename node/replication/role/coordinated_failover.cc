@@ -48,9 +48,6 @@ absl::Status CoordinatedFailover::Check(const FailoverRequest& request) const {
   if (replicas.empty()) return refuse("ERR FAILOVER target HOST and PORT is not a replica.");
   if (request.target && std::ranges::none_of(replicas, IsOnline))
     return refuse("ERR FAILOVER target replica is not online.");
-  // Releases that send no node ID in LOGSYNC also predate FAILOVER.
-  if (std::ranges::all_of(replicas, &AckBoard::View::anonymous))
-    return refuse("ERR FAILOVER target runs an older release that cannot take over. Upgrade it first.");
   return absl::OkStatus();
 }
 
@@ -75,8 +72,7 @@ void CoordinatedFailover::Advance() {
   attempt_->end = std::max(*attempt_->end, node_->ShardEnd(0));
   const std::vector<AckBoard::View> replicas = node_->shards().acks().Look();
   const auto ready = std::ranges::find_if(replicas, [&](const AckBoard::View& replica) {
-    return IsFailoverTarget(request, replica) && !replica.anonymous && IsOnline(replica) &&
-           replica.shards.front().received >= *attempt_->end;
+    return IsFailoverTarget(request, replica) && IsOnline(replica) && replica.shards.front().received >= *attempt_->end;
   });
   const bool tls = node_->config()->tls_replication;
   if (ready != replicas.end()) {

@@ -21,9 +21,8 @@ absl::Status CheckReplicaDatabases(const bus::Topology* topology, const LogsyncR
         "ERR LOGSYNC: the primary has a whole database, which only members of its cluster can replicate");
   }
   if (needed == 1 || (member != topology->nodes.end() && member->databases >= needed)) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      fmt::format("ERR LOGSYNC: the primary has {} databases: {}set cluster-databases to at least that on the replica",
-                  needed, replica.anonymous() ? "upgrade, and " : ""));
+  return absl::FailedPreconditionError(fmt::format(
+      "ERR LOGSYNC: the primary has {} databases: set cluster-databases to at least that on the replica", needed));
 }
 
 }  // namespace skein::node

@@ -15,9 +15,6 @@ namespace {
 constexpr size_t kMaxInput = kFrameHeaderSize + kMaxEndText;
 // A replica has caught up when it lacks no more than this.
 constexpr storage::Lsn kInStepBytes = 1 << 20;
-// Earlier replicas shut down without an end frame. Like a primary of their release, this one stops waiting for them
-// when they close the connection. Otherwise every rolling upgrade would stall writes for a node timeout.
-constexpr uint32_t kGoodbyeFlowVersion = 4;
 
 }  // namespace
 
@@ -36,8 +33,6 @@ void FlowSender::Read() {
     const ssize_t n = flow_.channel->Read(buffer, sizeof buffer);
     if (n == -EAGAIN) return;
     if (n <= 0) {
-      const bool closed_by_peer = n == 0 || n == -ECONNRESET || n == -EPIPE || n == -EIO;  // EIO: TLS was cut
-      if (closed_by_peer && flow_.request.version < kGoodbyeFlowVersion) seat_.LeaveStep();
       return OnEnd(n == 0 ? "it has closed the connection" : std::strerror(static_cast<int>(-n)));
     }
     loop_->stats().CountReplicationInput(static_cast<uint64_t>(n));

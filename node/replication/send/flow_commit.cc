@@ -34,7 +34,6 @@ uint64_t FlowSender::Sendable() const {
 }
 
 void FlowSender::ReportCommit(std::string* out) {
-  if (flow_.request.version < kCommitFlowVersion) return;
   const storage::Lsn committed = loop_->exports().Reported(*host_);
   if (std::exchange(reported_, committed) != committed) *out += EncodeProbe(FrameType::kCommitted, committed);
 }

@@ -115,10 +115,8 @@ void FlowSender::Start() {
     LocalCopy& copy = loop_->copy();
     const bool following = loop_->role()->following();
     if (!copy.was_linked()) answer.snapshot_ms = copy.snapshot_ms();
-    // An older primary would fetch this replica's RDB file even if its own is newer.
-    const bool incomparable = following && answer.snapshot_ms != 0 && flow_.request.version < kSavedPositionFlowVersion;
     // A replica that was just moved here still has another shard's data, which its primary must not fetch.
-    if (log != nullptr && !incomparable && !copy.origins().foreign(host_->index)) {
+    if (log != nullptr && !copy.origins().foreign(host_->index)) {
       answer.end = log->end();
       answer.history = following ? log->history() : ClaimedHistory();
     }
@@ -134,8 +132,6 @@ void FlowSender::Start() {
   }
   if (const uint8_t needed = host_->needed_level(); needed > LevelOf(flow_version()))
     return Refuse(ReplicaTooOld(needed));
-  if (loop_->home().gate().standby.read_only() && LevelOf(flow_version()) < storage::kWholeDatabaseLevel)
-    return Refuse("ERR LOGSYNC: upgrade this replica first: its release cannot be part of a standby cluster");
   if (flow_.request.term != 0) {
     const bus::Topology* const topology = loop_->home().topology();
     if (topology == nullptr || !topology->quorum.leading || topology->quorum.term != flow_.request.term)
@@ -157,10 +153,8 @@ void FlowSender::Start() {
   constexpr storage::Lsn kNowhere = ~storage::Lsn{0};
   const storage::Lsn common =
       whole ? storage::CommonPoint(ClaimedHistory(), log->end(), r.history, r.end).value_or(kNowhere) : kNowhere;
-  // Before the lock is released, or another loop could append a formula or an index definition that the replica cannot
-  // read.
-  const uint8_t level = std::max<uint8_t>(LevelOf(r.version), storage::kFormulaLevel - 1);
-  host_->shard()->effect_log().set_level(std::min(host_->shard()->effect_log().level(), level));
+  // Before the lock is released, or another loop could append a record that the replica cannot read.
+  host_->shard()->effect_log().set_level(std::min(host_->shard()->effect_log().level(), LevelOf(r.version)));
   // What stands in the log behind its end may be of a level that it does not know: then it gets the state instead.
   const bool readable = r.end == log->end() || host_->shard()->effect_log().highest_level() <= LevelOf(r.version);
   if (common != kNowhere && common == r.end && readable) return Continue(r.end);

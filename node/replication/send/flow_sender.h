@@ -84,7 +84,6 @@ class FlowSender {
   void Probe(uint64_t number) {
     if (quorum_.has_value()) quorum_->Probe(number);
   }
-  bool takes_hints() const { return !closed_ && flow_.request.version >= kUseHintsFlowVersion; }
   HintQueue& hints() { return hints_; }
   // Says why, if that can be said at once, and closes. The loop removes it once it may be: see idle.
   void Close(std::string_view why);

@@ -34,11 +34,10 @@ void ReplicaSet::Expect(std::optional<int64_t> asked_ms) {
   for (const bus::TopologyNode& node : topology->nodes) {
     if (node.myself || node.primary || node.shard_id() != topology->me().shard_id()) continue;
     if (node.loading || node.pfail || node.fail) continue;
-    const uint16_t port = node.client_port(/*tls=*/false);
     if (node.link_up) {
-      board_->Expect(node.id(), port, ReadMonoMs());
+      board_->Expect(node.id(), ReadMonoMs());
     } else if (asked_ms.has_value()) {
-      board_->Expect(node.id(), port, *asked_ms);
+      board_->Expect(node.id(), *asked_ms);
     }
   }
 }

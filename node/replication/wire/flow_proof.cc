@@ -11,6 +11,9 @@
 namespace skein::node {
 namespace {
 
+// The version of the challenge and its proofs, which is independent of kFlowVersion.
+constexpr uint32_t kProofVersion = 1;
+
 // Each word with its length before it, so that no two lists of words have the same digest.
 std::string ArgumentsDigest(Args words) {
   std::string text;
@@ -29,7 +32,7 @@ bus::Introduction AboutFlow(Args words, const std::string& dialler_id, const bus
                             const bus::Nonce& acceptor_nonce, const std::string& acceptor_id) {
   bus::Introduction about;
   about.purpose = "replication " + ArgumentsDigest(words);
-  about.min_version = about.max_version = about.version = kOldestFlowVersion;
+  about.min_version = about.max_version = about.version = kProofVersion;
   about.dialler_nonce = dialler_nonce;
   about.acceptor_nonce = acceptor_nonce;
   about.dialler_id = dialler_id;
@@ -45,7 +48,7 @@ FlowChallenge::~FlowChallenge() {
 }
 
 std::string FlowChallenge::Line() const {
-  return absl::StrCat("CHALLENGE ", kOldestFlowVersion, " ", storage::HexOf(nonce_));
+  return absl::StrCat("CHALLENGE ", kProofVersion, " ", storage::HexOf(nonce_));
 }
 
 std::optional<std::string> FlowChallenge::Prove(Args words, const bus::Secrets& secrets,
@@ -68,7 +71,7 @@ absl::StatusOr<std::vector<std::string>> FlowProver::Answer(std::string_view cha
   if (secrets_ == nullptr) {
     return absl::FailedPreconditionError("it asks for a proof of cluster-secret, and this node has none");
   }
-  const std::string head = absl::StrCat("CHALLENGE ", kOldestFlowVersion, " ");
+  const std::string head = absl::StrCat("CHALLENGE ", kProofVersion, " ");
   bus::Nonce theirs;
   if (theirs_ || !challenge.starts_with(head) || !storage::FromHex(challenge.substr(head.size()), theirs)) {
     return absl::InvalidArgumentError("its challenge is not understood");

@@ -97,9 +97,7 @@ absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv) {
   if (argv.size() >= 2 && argv[1] == "GRAPH") return DecodeGraphRequest(argv);
   LogsyncRequest r;
   if (argv.size() < 2 || !Number(argv[1], &r.version, UINT32_MAX)) return Refused("the version is not a number");
-  if (r.version < kOldestFlowVersion) {
-    return Refused(fmt::format("version {} of the protocol, this node speaks {}", r.version, kFlowVersion));
-  }
+  if (r.version < kOldestFlowVersion) return Refused(absl::StrCat("the replica ", bus::kUnsupportedRelease));
   // A newer one may say more: what this version knows stands first.
   if (argv.size() < kWords || (r.version <= kFlowVersion && argv.size() != kWords))
     return Refused("wrong number of arguments");
@@ -142,7 +140,7 @@ std::string EncodeAnswer(const LogsyncAnswer& a) {
   if (a.kind == LogsyncAnswer::Kind::kShape) absl::StrAppend(&line, " ", a.shards, " ", a.databases);
   if (a.kind == LogsyncAnswer::Kind::kKnows) {
     absl::StrAppend(&line, " ", a.end, " ", HistoryText(a.history), " ", a.follows.empty() ? "-" : a.follows);
-    if (a.version >= kNodeIdFlowVersion && a.snapshot_ms != 0) absl::StrAppend(&line, " ", a.snapshot_ms);
+    if (a.snapshot_ms != 0) absl::StrAppend(&line, " ", a.snapshot_ms);
     if (a.version >= kMessagesFlowVersion && a.transient) line += kTransientSuffix;
   }
   return line;
@@ -163,8 +161,9 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
   } else if (kind != "CONTINUE") {
     return bad();
   }
-  if (!Number(TakeUntil(&line, ' '), &a.version, UINT32_MAX) || a.version == 0 || a.version > kFlowVersion)
-    return bad();
+  if (!Number(TakeUntil(&line, ' '), &a.version, UINT32_MAX) || a.version > kFlowVersion) return bad();
+  if (a.version < kOldestFlowVersion)
+    return absl::FailedPreconditionError(absl::StrCat("it ", bus::kUnsupportedRelease));
   const std::string_view id = TakeUntil(&line, ' ');
   if (!IsId(id)) return bad();
   a.primary_id = id;
@@ -179,7 +178,7 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
     if (!Number(TakeUntil(&line, ' '), &a.end)) return bad();
     const std::string_view history = TakeUntil(&line, ' ');
     if (history.empty() || !ParseHistory(history, &a.history)) return bad();
-    const bool has_snapshot = a.version >= kNodeIdFlowVersion && line.find(' ') != std::string_view::npos;
+    const bool has_snapshot = line.find(' ') != std::string_view::npos;
     const std::string_view follows = has_snapshot ? TakeUntil(&line, ' ') : line;
     if (follows != "-" && !IsId(follows)) return bad();
     if (follows != "-") a.follows = follows;

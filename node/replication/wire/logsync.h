@@ -11,38 +11,28 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "bus/api/capabilities.h"
 #include "node/api/call.h"
 #include "node/replication/wire/flow_types.h"
 #include "storage/base/types.h"
 #include "storage/log/effect.h"
 #include "storage/log/record.h"
-#include "storage/rdb/index_definitions.h"
 
 namespace skein::node {
 
 inline constexpr uint32_t kFlowVersion = 9;
-inline constexpr uint32_t kOldestFlowVersion = 1;
-// From this version on, a member of a cluster identifies itself by its node ID.
-inline constexpr uint32_t kNodeIdFlowVersion = 4;
-// From this version on, a restarted primary can compare its RDB file with that of a replica.
-inline constexpr uint32_t kSavedPositionFlowVersion = 6;
-// From this version on, a primary reports its commit point.
-inline constexpr uint32_t kCommitFlowVersion = 7;
-// From this version on, a replica accepts use hints.
-inline constexpr uint32_t kUseHintsFlowVersion = 6;
+inline constexpr uint32_t kOldestFlowVersion = 8;
 // From this version on, a replica accepts Pub/Sub messages, and is told whether its primary is transient.
 inline constexpr uint32_t kMessagesFlowVersion = 9;
-// The highest record level (storage/log/effect.h) that a replica of this version can read.
-inline uint8_t LevelOf(uint32_t flow_version) {
-  static_assert(storage::kEffectLevel == 6, "a new level needs a new flow version; version 9 reads level 6, like 8");
-  if (flow_version >= 5) return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 2, storage::kEffectLevel));
-  return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 1, 2));
-}
+
+// The highest record level (storage/log/effect.h) that a replica of this flow version, or a member with these
+// capabilities, can read.
+static_assert(storage::kEffectLevel == 6, "a new record level needs a new flow version and a capability");
+inline uint8_t LevelOf(uint32_t /*flow_version*/) { return storage::kEffectLevel; }
+inline uint8_t LevelOf(bus::Capabilities) { return storage::kEffectLevel; }
 
 inline std::string ReplicaTooOld(uint8_t needed_level) {
-  return std::string("ERR LOGSYNC: upgrade this replica first: it cannot load the primary's ")
-      .append(needed_level == storage::kIndexLevel ? "search indexes or " : "")
-      .append(storage::KeysOfLevel(needed_level));
+  return "ERR LOGSYNC: upgrade this replica first: it cannot read records of level " + std::to_string(needed_level);
 }
 
 // LOGSYNC GRAPH asks for one piece of the graph of a search index.
@@ -66,9 +56,6 @@ struct LogsyncRequest {
   storage::Lsn end = 0;
   std::vector<storage::Reign> history;
   std::optional<GraphRequest> graph;  // If it is set, only `replica_id` applies besides.
-
-  // Whether `replica_id` says nothing about which member of a cluster this is.
-  bool anonymous() const { return version < kNodeIdFlowVersion; }
 };
 
 // argv[0] included. Not more words than a client may send before AUTH, so that it is told what is missing.
@@ -85,7 +72,7 @@ struct LogsyncAnswer {
   storage::Lsn end = 0;                // kKnows, and the history
   std::vector<storage::Reign> history;
   std::string follows;  // kKnows: the node in the cluster that it follows, 40 hex digits; empty: none
-  // kKnows, from version 4: when the RDB file was saved from which the node started without a history; 0: none.
+  // kKnows: when the RDB file was saved from which the node started without a history; 0: none.
   storage::UnixMillis snapshot_ms = 0;
   bool transient = false;  // kKnows, from version 9: the node has neither an AOF nor save points
   std::string primary_id;  // 40 hex digits

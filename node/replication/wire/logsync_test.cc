@@ -126,18 +126,18 @@ TEST(Logsync, AnswersComeBack) {
   }
   for (const char* rest :
        {"", " ", " 5", " 5 ", " 5 -", " 5 - ", " 5  -", " x - -", " 5 0:0 -", " 5 - x", " 5 - - -"}) {
-    EXPECT_FALSE(DecodeAnswer("KNOWS 1 " + a.primary_id + rest).ok()) << rest;
+    EXPECT_FALSE(DecodeAnswer("KNOWS 8 " + a.primary_id + rest).ok()) << rest;
   }
-  for (const char* line : {"", "OK", "FULL", "CONTINUE 1", "FULL 4 -", "FULL 1 x -", "PARTED 1 x 5"}) {
+  for (const char* line : {"", "OK", "FULL", "CONTINUE 8", "FULL 8 -", "FULL 8 x -", "PARTED 8 x 5"}) {
     EXPECT_FALSE(DecodeAnswer(line).ok()) << line;
   }
   for (const char* rest : {"", " 4", " 0 16", " 4 0", " 1025 16", " 4 65536", " 4 16 ", " x 16", " 4 x"}) {
-    EXPECT_FALSE(DecodeAnswer("SHAPE 1 " + a.primary_id + rest).ok()) << rest;
+    EXPECT_FALSE(DecodeAnswer("SHAPE 8 " + a.primary_id + rest).ok()) << rest;
   }
-  EXPECT_FALSE(DecodeAnswer("PARTED 1 " + a.primary_id).ok());
-  EXPECT_FALSE(DecodeAnswer("PARTED 1 " + a.primary_id + " x").ok());
-  EXPECT_FALSE(DecodeAnswer("CONTINUE 10 " + a.primary_id).ok()) << "a version that was not offered";
-  EXPECT_FALSE(DecodeAnswer("CONTINUE 1 " + a.primary_id + " 5").ok());
+  EXPECT_FALSE(DecodeAnswer("PARTED 8 " + a.primary_id).ok());
+  EXPECT_FALSE(DecodeAnswer("PARTED 8 " + a.primary_id + " x").ok());
+  EXPECT_FALSE(DecodeAnswer("CONTINUE 99 " + a.primary_id).ok()) << "a version that was not offered";
+  EXPECT_FALSE(DecodeAnswer("CONTINUE 8 " + a.primary_id + " 5").ok());
 }
 
 TEST(Logsync, ATermAndACopyTravelWithinTheWordsThatAClientMaySendBeforeAuth) {
@@ -156,6 +156,21 @@ TEST(Logsync, ATermAndACopyTravelWithinTheWordsThatAClientMaySendBeforeAuth) {
   for (const char* bad : {"part:", "part:1", "part:0:7", "part:1:7:3", "part:-1:7", "half:1:7"}) {
     words[7] = bad;
     EXPECT_FALSE(decode().ok()) << bad;
+  }
+}
+
+TEST(Logsync, BothEndsRefuseAnUnsupportedReleaseAndNameTheRemedy) {
+  LogsyncRequest request;
+  request.replica_id = std::string(40, 'a');
+  for (const uint32_t version : {7, 8}) {
+    request.version = version;
+    const std::vector<std::string> words = EncodeLogsync(request);
+    for (const absl::Status& status :
+         {DecodeLogsync(std::vector<std::string_view>(words.begin(), words.end())).status(),
+          DecodeAnswer("FULL " + std::to_string(version) + " " + request.replica_id).status()}) {
+      EXPECT_EQ(status.ok(), version == 8);
+      EXPECT_EQ(status.ToString().find("to 0.5.0 first, or stop all nodes") != std::string::npos, version == 7);
+    }
   }
 }
 

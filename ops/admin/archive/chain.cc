@@ -134,7 +134,6 @@ std::string Chain::Text() const {
   for (const Log& log : logs) text += fmt::format("log {} {} {}\n", log.start, log.memory, log.position);
   for (const LogName& names : log_names) text += fmt::format("files {} {}\n", names.segment, names.file);
   for (const RoleChange& change : roles) {
-    // Release 0.4.0 reads only the first letter of the role.
     const std::string role =
         fmt::format("{}{}{}", static_cast<char>(change.role), change.label.empty() ? "" : ":", change.label);
     text += fmt::format("slots {} {} {} {} {} {}\n", change.shard, change.lsn, change.time, role, change.exact ? 1 : 0,

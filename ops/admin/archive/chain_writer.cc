@@ -112,7 +112,7 @@ absl::Status ChainWriter::Publish(const Fence& fence) {
   }
   segment_->Discard(files_);
   if (!absl::IsAlreadyExists(status)) return status;
-  // Any later conflict is with a follower of release 0.4.0, which ignores the fence.
+  // Any later conflict is with a follower that has ignored the fence.
   return has_committed_ ? ReplacedByAnotherFollower(*archive_) : AdoptLateSegment();
 }
 

@@ -48,7 +48,7 @@ class Backup {
       return status;
     }
     RETURN_IF_ERROR(writer_->Commit(names, manifest_.Text()));
-    // For the metric. Earlier releases refuse this option, and the backup is complete in any case.
+    // For the metric. Other servers refuse this option, and the backup is complete in any case.
     cluster_->CallAll({"REPLCONF", "backup-complete", "1"}).IgnoreError();
     return manifest_;
   }
@@ -203,8 +203,7 @@ absl::StatusOr<std::string> SeriesName(Primaries& cluster, const Arguments& argu
     }
     if (name.empty()) {
       return absl::FailedPreconditionError(
-          "--keep needs --cluster-name here, because a single server or a node of an earlier release reports no "
-          "cluster ID");
+          "--keep needs --cluster-name here, because a single server or a Redis cluster reports no cluster ID");
     }
   }
   if (!name.empty() && name.size() <= kMaxClusterName && PercentEncoded(name) == name) return name;

@@ -143,7 +143,7 @@ absl::StatusOr<ImportMethod> ChooseMethod(Primaries& source, Primaries& target, 
     ASSIGN_OR_RETURN(const std::string refusal, ReplicationRefusal(source));
     if (!refusal.empty() && arguments.Has("--method")) {
       problems->push_back(fmt::format("{}; allow {} on the source, or pass --method scan", refusal,
-                                      source.is_skein() ? "CHANGEFEED (0.4.0 or later)" : "PSYNC and REPLCONF"));
+                                      source.is_skein() ? "CHANGEFEED" : "PSYNC and REPLCONF"));
     } else if (!refusal.empty()) {
       warnings->push_back(refusal + "; using the scan method");
       method.replicates = false;

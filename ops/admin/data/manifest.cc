@@ -19,7 +19,7 @@ namespace skein::admin {
 namespace {
 
 constexpr std::string_view kFirstLine = "skein-backup 1";
-// Earlier releases then say that the format is unknown, instead of calling the backup damaged.
+// A reader without these features then says that the format is unknown, instead of calling the backup damaged.
 constexpr std::string_view kFirstLineWithSharedState = "skein-backup 2";
 constexpr std::string_view kFirstLineWithWholeDatabases = "skein-backup 3";
 constexpr std::string_view kSharedWord = "shared ";

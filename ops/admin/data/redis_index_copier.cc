@@ -26,7 +26,7 @@ absl::Status CheckRedisIndexes(Primaries& source, Primaries& target, const Argum
     findings->warnings.emplace_back("search indexes are left out because keys are selected");
     return absl::OkStatus();
   }
-  // With --ignore-commands, version 0.4.0 imports a source that uses search, and leaves out all its indexes.
+  // --ignore-commands also allows the import of a source whose indexes cannot be copied.
   const bool lenient = arguments.Has("--skip-unsupported") || arguments.Has("--ignore-commands");
   std::vector<std::string>& objections = lenient ? findings->warnings : findings->problems;
   const auto indexes =

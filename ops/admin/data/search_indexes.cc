@@ -50,8 +50,7 @@ absl::StatusOr<storage::IndexDefinitions> ReadSearchIndexes(Primaries& servers) 
 absl::Status CheckSupportsSearch(Primaries& target) {
   ASSIGN_OR_RETURN(const std::vector<Reply> infos, target.CallAll({"INFO", "search"}));
   if (InfoField(infos[0].text, kIndexCountField).empty()) {
-    return absl::FailedPreconditionError(
-        fmt::format("the target runs an older version, which does not support search; {}", kSkipIndexesAdvice));
+    return absl::FailedPreconditionError(fmt::format("the target does not support search; {}", kSkipIndexesAdvice));
   }
   if (!target.sharded()) return absl::OkStatus();
   const absl::Status listed = target.CallOne({"FT._LIST"}).status();

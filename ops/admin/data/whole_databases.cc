@@ -57,7 +57,7 @@ absl::Status DatabaseChange::Refusal(std::string_view reason) const {
 
 absl::StatusOr<Reply> DatabaseChange::ReadEntry(const Address& node) {
   ASSIGN_OR_RETURN(const Reply list, cluster_->Try(node, {"CLUSTER", "DATABASE", "LIST"}));
-  if (ErrorOf(list) == ServerError::kUnsupported) return Refusal(node.Text() + " needs Skein 0.5.0 or later");
+  if (ErrorOf(list) == ServerError::kUnsupported) return Refusal(node.Text() + " does not support whole databases");
   if (const absl::Status status = StatusOf(node, list); !status.ok()) {
     return absl::IsUnavailable(status) ? status : Refusal(Message(status));
   }

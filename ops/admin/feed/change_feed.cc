@@ -112,7 +112,7 @@ std::optional<FeedMessage> FeedMessage::Parse(Reply reply, uint32_t shards) {
   } else if (is("records", 4, Kind::kRecords)) {
     message.lsn = number(2);
     message.bytes = std::move(reply.elements[3].text);
-  } else if (is("slots", 7, Kind::kSlotChange) || is("slots", 8, Kind::kSlotChange)) {
+  } else if (is("slots", 8, Kind::kSlotChange)) {
     message.lsn = number(2);
     message.time = static_cast<storage::UnixMillis>(number(3));
     message.exact = number(4, 1) == 1;
@@ -134,11 +134,6 @@ absl::StatusOr<ChangeFeed> ChangeFeed::Open(const Address& primary, const Access
   feed.readable_ = !readable.empty();
   feed.asked_ = SteadyTime::clock::now();
   ASSIGN_OR_RETURN(Reply first, feed.connection_->Try(request));
-  if (first.is_error() && first.text.starts_with("ERR unsupported CHANGEFEED version")) {
-    if (!readable.empty()) return absl::FailedPreconditionError(primary.Text() + " must run Skein 0.5.0 or later");
-    request[1] = "1";
-    ASSIGN_OR_RETURN(first, feed.connection_->Try(request));
-  }
   ASSIGN_OR_RETURN(const FeedMessage begin, feed.Interpret(std::move(first)));
   feed.databases_ = static_cast<uint32_t>(begin.number);
   feed.view_ = begin.bytes;
@@ -169,8 +164,8 @@ absl::StatusOr<FeedMessage> ChangeFeed::Interpret(Reply reply) const {
     // A feed also outlasts a fault of the node, because it can continue after a repair or a failover.
     if (absl::IsUnavailable(status) || ErrorOf(reply) == ServerError::kFault) return absl::UnavailableError(text);
     return absl::FailedPreconditionError(
-        text + (readable_ ? "; this needs Skein 0.5.0 or later, and a user with +changefeed|readable who may read keys"
-                          : "; this needs Skein 0.4.0 or later, and a user with +changefeed"));
+        text + (readable_ ? "; this needs Skein, and a user with +changefeed|readable who may read keys"
+                          : "; this needs Skein, and a user with +changefeed"));
   }
   std::optional<FeedMessage> message = FeedMessage::Parse(std::move(reply), shards());
   if (!message) return Malformed();

@@ -54,7 +54,7 @@ std::optional<std::vector<SlotRange>> ParseSlotRanges(std::string_view text);
 std::string SlotRangesText(const std::vector<SlotRange>& ranges);
 std::optional<storage::Lsn> LsnOfPosition(std::string_view position);
 inline std::string_view ReignOfPosition(std::string_view position) { return position.substr(0, position.rfind(':')); }
-// The positions before the first records of a shard. Nodes of release 0.4.0 answer them with NOHISTORY.
+// The positions before the first records of a shard.
 std::vector<std::string> PositionsOfLogStart(uint32_t storage_shards);
 
 // Used by one thread, and not again after an error. OutOfRange means that the primary cannot continue from the given

@@ -9,7 +9,6 @@
 namespace skein::admin {
 
 absl::Status RunResize(const Release& release, const Arguments& arguments, Output& output);
-absl::Status RunRollout(const Release& release, const Arguments& arguments, Output& output);
 absl::Status RunController(const Release& release, const Arguments& arguments, Output& output);
 absl::Status AwaitController(const Release& release, const Arguments& arguments, Output& output);
 absl::Status RunPreStopHook(const Release& release, const Arguments& arguments, Output& output);

@@ -106,10 +106,8 @@ StatefulSetState SetStateOf(const JsonValue& set) {
     state.has_stray_owner |= IsStrayOwner(entry);
   }
   state.generation = NumberAt(set, "metadata.generation");
-  state.partition = NumberAt(set, "spec.updateStrategy.rollingUpdate.partition");
   state.on_delete = TextAt(set, "spec.updateStrategy.type") == "OnDelete";
   state.observed = NumberAt(set, "status.observedGeneration") == state.generation;
-  state.complete = TextAt(set, "status.currentRevision") == TextAt(set, "status.updateRevision");
   state.pods.resize(std::clamp(NumberAt(set, "spec.replicas"), 0, kMaxListedPods));
   for (size_t i = 0; i < state.pods.size(); ++i) state.pods[i].name = PodName(state.name, static_cast<int>(i));
   return state;
@@ -214,14 +212,6 @@ absl::Status KubernetesApi::SetSize(const StatefulSetState& set, int pods) {
   Json patch = Json::Array();
   patch.Add(PatchOperation("test", "/metadata/generation").Set("value", set.generation));
   patch.Add(PatchOperation("add", "/spec/replicas").Set("value", pods));
-  return Request("PATCH", SetPath(set.name), patch.Text()).status();
-}
-
-absl::Status KubernetesApi::SetPartition(const StatefulSetState& set, int partition) {
-  Json patch = Json::Array();
-  patch.Add(PatchOperation("test", "/metadata/generation").Set("value", set.generation));
-  patch.Add(PatchOperation("add", "/spec/updateStrategy/rollingUpdate")
-                .Set("value", Json::Object().Set("partition", partition)));
   return Request("PATCH", SetPath(set.name), patch.Text()).status();
 }
 

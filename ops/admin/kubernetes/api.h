@@ -45,7 +45,6 @@ class KubernetesApi {
   absl::StatusOr<bool> IsRolledOut(const std::string& deployment);
 
   // These fail if the StatefulSet has been changed, or the pod replaced, since it was read.
-  absl::Status SetPartition(const StatefulSetState& set, int partition);
   absl::Status SetSize(const StatefulSetState& set, int pods);
   absl::Status SetOnDelete(const StatefulSetState& set);
   absl::Status DeletePod(const PodState& pod);

@@ -50,7 +50,7 @@ struct KubernetesAction {
 };
 
 constexpr KubernetesAction kKubernetesActions[] = {
-    {"resize", true, RunResize},        {"roll", true, RunRollout},           {"secrets", false, WritePodSecrets},
+    {"resize", true, RunResize},        {"roll", true, RunController},        {"secrets", false, WritePodSecrets},
     {"reload", false, WatchPodSecrets}, {"backup", true, RunScheduledBackup}, {"restore", true, RunInitialRestore},
     {"test", true, RunReleaseTest},     {"route", false, RunServiceRouter},   {"follow", true, RunFollower},
     {"await", false, AwaitController},  {"pre-stop", false, RunPreStopHook}};
@@ -85,7 +85,7 @@ Command KubernetesCommand() {
           .about =
               "Actions:\n"
               "  resize    drain and remove the pods beyond the sizes of --set\n"
-              "  roll      restart outdated pods one at a time or in batches, while all others are healthy\n"
+              "  roll      the controller: keep restarting outdated pods, while all others are healthy\n"
               "  await     wait until the controller, the Deployment --name, has finished\n"
               "  pre-stop  delay the end of the pod $POD_NAME; if it is being removed, until it is drained\n"
               "  route     point --service at --pod whenever its node is the primary\n"
@@ -101,17 +101,16 @@ Command KubernetesCommand() {
                       {"--set", "NAME=PODS", "a StatefulSet and its size; repeatable"},
                       {"--replicas", "N", "the replicas of each primary (0)"},
                       {"--port", "PORT", "the client port of the pods (6379)"},
-                      {"--primaries", "N", "resize, --watch: the new number of primaries"},
+                      {"--primaries", "N", "resize, roll: the new number of primaries"},
                       {"--grace", "SECONDS", "how long drained or terminating pods keep serving clients (10)"},
                       {"--selector", "LABELS", "roll: the labels of the pods"},
                       {"--only", "NAME", "roll: restart only the pods of this StatefulSet"},
-                      {"--watch", "CHECKSUM",
-                       "roll: keep running, as the controller of the StatefulSets with this checksum"},
-                      {"--batch-size", "N", "--watch: the most pods to restart at once; 0: as many as is safe (1)"},
+                      {"--watch", "CHECKSUM", "roll: the checksum of the StatefulSets that it controls"},
+                      {"--batch-size", "N", "roll: the most pods to restart at once; 0: as many as is safe (1)"},
                       {"--stop-timeout", "SECONDS", "roll: the grace period of the pods that it deletes (their own)"},
-                      {"--resize-job", "LABELS", "--watch: do not resize while a pod with these labels runs"},
-                      {"--secret", "NAME", "--watch: the Secret for --generate"},
-                      {"--generate", "KEY", "--watch: give this key a random value if it has none; repeatable"},
+                      {"--resize-job", "LABELS", "roll: do not resize while a pod with these labels runs"},
+                      {"--secret", "NAME", "roll: the Secret for --generate"},
+                      {"--generate", "KEY", "roll: give this key a random value if it has none; repeatable"},
                       {"--first-set", "NAME", "pre-stop: the StatefulSet that has pods at every size of the release"},
                       {"--folder", "DIR", "for generated files, or the folder or S3 URL of the backups"},
                       {"--interval", "SECONDS", "reload: the time between checks (10)"},

@@ -111,7 +111,8 @@ class ReleaseController {
 }  // namespace
 
 absl::Status RunController(const Release& release, const Arguments& arguments, Output& output) {
-  if (arguments.Value("--watch").empty()) return absl::InvalidArgumentError("--watch needs a checksum");
+  if (arguments.Value("--selector").empty()) return absl::InvalidArgumentError("roll needs --selector");
+  if (arguments.Value("--watch").empty()) return absl::InvalidArgumentError("roll needs --watch with a checksum");
   if (arguments.Has("--generate") && arguments.Value("--secret").empty())
     return absl::InvalidArgumentError("--generate needs --secret");
   ASSIGN_OR_RETURN(const int64_t batch_size, arguments.Integer("--batch-size", 1, 0, kMaxBatchSize));

@@ -66,12 +66,10 @@ TEST(ResizePlan, ForgetsRemovedPodsOnlyIfTheyHeldNothing) {
 }
 
 // One letter for each pod: o outdated, n new, both ready; O and N are not ready; D is outdated and disposable.
-StatefulSetState SetOf(const std::string& name, std::string_view pods, int partition, bool complete = false) {
+StatefulSetState SetOf(const std::string& name, std::string_view pods) {
   StatefulSetState set;
   set.name = name;
-  set.partition = partition;
   set.observed = true;
-  set.complete = complete;
   for (const char letter : pods) {
     PodState& pod = set.pods.emplace_back();
     pod.name = PodName(name, static_cast<int>(set.pods.size()) - 1);
@@ -84,60 +82,22 @@ StatefulSetState SetOf(const std::string& name, std::string_view pods, int parti
 
 auto Step(Kind kind, size_t set, int ordinal) { return ::testing::FieldsAre(kind, set, ordinal, ""); }
 
-TEST(RolloutPlan, RestartsOnlyWhileAllOtherPodsAreReady) {
-  EXPECT_THAT(PlanRollout({SetOf("a", "oon", 2)}), Step(Kind::kRestart, 0, 1));
-  EXPECT_THAT(PlanRollout({SetOf("a", "oOn", 2)}), Step(Kind::kRestart, 0, 1));
-  EXPECT_EQ(PlanRollout({SetOf("a", "Don", 2)}).reason, "a-0 is not ready");
-  EXPECT_EQ(PlanRollout({SetOf("a", "ooN", 2)}).reason, "a-2 is not ready");
-}
-
-TEST(RolloutPlan, NeverRestartsTwoZonesAtOnce) {
-  EXPECT_EQ(PlanRollout({SetOf("a", "oo", 2), SetOf("b", "oo", 1)}).reason, "b-1 is about to be restarted");
-  EXPECT_EQ(PlanRollout({SetOf("a", "Nn", 0), SetOf("b", "oo", 2)}).reason, "a-0 is not ready");
-  std::vector<StatefulSetState> sets = {SetOf("a", "oo", 2), SetOf("b", "oo", 2)};
-  sets[0].selected = false;
-  EXPECT_THAT(PlanRollout(sets), Step(Kind::kRestart, 1, 1));
-  sets[0].observed = false;
-  EXPECT_EQ(PlanRollout(sets).kind, Kind::kWait);
-}
-
-TEST(RolloutPlan, ReplacesPodsThatAreDown) {
-  EXPECT_THAT(PlanRollout({SetOf("a", "DDN", 2)}), Step(Kind::kSetPartition, 0, 1));
-  EXPECT_THAT(PlanRollout({SetOf("a", "DDN", 1)}), Step(Kind::kDeletePod, 0, 1));
-}
-
-TEST(RolloutPlan, FinallyReleasesOneSetAndItsWitness) {
-  EXPECT_THAT(PlanRollout({SetOf("a", "nN", 2, true)}), Step(Kind::kSetPartition, 0, 0));
-  EXPECT_EQ(PlanRollout({SetOf("a", "nN", 0, true)}).kind, Kind::kDone);
-  EXPECT_EQ(PlanRollout({SetOf("a", "nn", 0), SetOf("b", "n", 1, true)}).kind, Kind::kWait);
-  EXPECT_THAT(PlanRollout({SetOf("a", "nn", 0, true), SetOf("a-witness", "n", 1, true)}),
-              Step(Kind::kSetPartition, 1, 0));
-  EXPECT_EQ(PlanRollout({SetOf("a", "nn", 0, true), SetOf("a-witness", "n", 0, true)}).kind, Kind::kDone);
-}
-
-TEST(RolloutPlan, FinallyHoldsSeveralZones) {
-  EXPECT_THAT(PlanRollout({SetOf("a", "nn", 0, true), SetOf("b", "n", 1, true)}), Step(Kind::kSetPartition, 0, 2));
-  EXPECT_EQ(PlanRollout({SetOf("a", "nn", 2, true), SetOf("b", "n", 1, true)}).kind, Kind::kDone);
-}
-
-TEST(RolloutPlan, HoldsAnUnselectedSetOnlyWhileItsUpdateIsPending) {
-  const auto plan = [](StatefulSetState other) {
-    other.selected = false;
-    return PlanRollout({SetOf("a", "nn", 0, true), other});
-  };
-  EXPECT_THAT(plan(SetOf("a-witness", "nn", 2, true)), Step(Kind::kSetPartition, 1, 0));
-  EXPECT_EQ(plan(SetOf("a-witness", "Nn", 2)).kind, Kind::kDone);
-  EXPECT_EQ(plan(SetOf("a-witness", "no", 2, true)).kind, Kind::kDone);  // after a rollback
-}
-
 StatefulSetState OnDelete(const std::string& name, std::string_view pods) {
-  StatefulSetState set = SetOf(name, pods, 0);
+  StatefulSetState set = SetOf(name, pods);
   set.on_delete = true;
   return set;
 }
 
+TEST(RolloutPlan, RestartsOnlyWhileAllOtherPodsAreReady) {
+  EXPECT_THAT(PlanDeletions({OnDelete("a", "oon")}), Step(Kind::kRestartBatch, 0, 1));
+  EXPECT_EQ(PlanDeletions({OnDelete("a", "ooN")}).reason, "a-2 is not ready");
+  std::vector<StatefulSetState> sets = {OnDelete("a", "oo"), OnDelete("b", "oo")};
+  sets[1].observed = false;
+  EXPECT_EQ(PlanDeletions(sets).kind, Kind::kWait);
+}
+
 TEST(RolloutPlan, TheControllerKeepsOnDelete) {
-  EXPECT_THAT(PlanDeletions({OnDelete("a", "on"), SetOf("b", "oo", 2)}), Step(Kind::kSetOnDelete, 1, 0));
+  EXPECT_THAT(PlanDeletions({OnDelete("a", "on"), SetOf("b", "oo")}), Step(Kind::kSetOnDelete, 1, 0));
   EXPECT_EQ(PlanDeletions({OnDelete("a", "nN")}).reason, "a-1 is not ready");
   std::vector<StatefulSetState> sets = {OnDelete("a", "nn"), OnDelete("b", "oo")};
   EXPECT_THAT(PlanDeletions(sets), Step(Kind::kRestartBatch, 1, 1));

@@ -34,7 +34,7 @@ absl::StatusOr<bool> Resize::IsNeeded() const {
          {std::pair("cluster-primaries", primaries_), std::pair("cluster-replicas", release_->replicas)}) {
       const absl::StatusOr<Reply> setting = release_->Ask(pod, {"CONFIG", "GET", name});
       if (setting.ok() && setting->At(1).text != std::to_string(wanted)) return true;
-      if (ErrorOf(setting.status()) != ServerError::kUnsupported) status.Update(setting.status());
+      status.Update(setting.status());
     }
   }
   RETURN_IF_ERROR(status);
@@ -65,12 +65,12 @@ std::vector<std::string> Resize::ExtraPods() const {
 std::optional<ResizePlan> Resize::ReadPlan() const {
   for (const std::string& pod : release_->Pods()) {
     const absl::StatusOr<Reply> status = release_->Ask(pod, {"CLUSTER", "DRAIN", "STATUS"});
-    if (!status.ok() && ErrorOf(status.status()) != ServerError::kUnsupported) continue;
+    if (!status.ok()) continue;
     const absl::StatusOr<Reply> nodes = release_->Ask(pod, {"CLUSTER", "NODES"});
     if (!nodes.ok()) continue;
     const absl::StatusOr<ClusterMap> map = ClusterMap::Parse(nodes->text, release_->AddressOf(pod));
     if (!map.ok() || !map->Assigned().all()) continue;
-    return PlanResize(*map, status.ok() ? status->text : "", release_->sets, primaries_);
+    return PlanResize(*map, status->text, release_->sets, primaries_);
   }
   return std::nullopt;
 }
@@ -99,9 +99,6 @@ absl::StatusOr<std::vector<std::string>> Resize::Drain() const {
   std::vector<std::string> pending = plan_.waits;
   for (const auto& [pod, mode] : plan_.drains) {
     const absl::Status status = release_->Ask(pod, {"CLUSTER", "DRAIN", mode}).status();
-    if (ErrorOf(status) == ServerError::kUnsupported) {
-      return absl::FailedPreconditionError("these nodes have no CLUSTER DRAIN: upgrade the image, then scale down");
-    }
     pending.push_back(fmt::format("{}: CLUSTER DRAIN {}: {}", pod, mode, status.ok() ? "OK" : Message(status)));
   }
   for (const std::string& pod : plan_.emptying) CheckDrained(pod, &pending);

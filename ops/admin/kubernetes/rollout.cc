@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "absl/functional/function_ref.h"
 #include "fmt/format.h"
 #include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
@@ -15,20 +14,6 @@ namespace {
 // A new Role takes a moment to apply. After that, a denial means that the release has been uninstalled.
 constexpr int kMaxDenials = 30;
 
-// Repeats `advance` until it names nothing more to wait for.
-absl::Status RunRolloutJob(JobLog& log, absl::FunctionRef<absl::StatusOr<std::string>()> advance) {
-  for (int denials = 0;;) {
-    const absl::StatusOr<std::string> pending = advance();
-    if (pending.ok() && pending->empty()) break;
-    denials = IsMissingOrDenied(pending.status()) ? denials + 1 : 0;
-    if (denials == kMaxDenials || absl::IsFailedPrecondition(pending.status())) return pending.status();
-    log.Say(pending.ok() ? "Waiting: " + *pending : "Retrying: " + Message(pending.status()));
-    RETURN_IF_ERROR(Sleep(std::chrono::seconds(1)));
-  }
-  log.Say("The rollout is complete.");
-  return absl::OkStatus();
-}
-
 }  // namespace
 
 absl::StatusOr<std::string> Rollout::Take(const RolloutStep& step, const std::vector<StatefulSetState>& sets) {
@@ -37,7 +22,7 @@ absl::StatusOr<std::string> Rollout::Take(const RolloutStep& step, const std::ve
     if (set.has_stray_owner) RETURN_IF_ERROR(api_->Disown(set.name));
   }
   std::map<std::string, std::string> node_ids;
-  if (step.kind == kRestart || step.kind == kRestartBatch || (step.kind == kDone && restarted_)) {
+  if (step.kind == kRestartBatch || (step.kind == kDone && restarted_)) {
     ASSIGN_OR_RETURN(std::string obstacle, FindObstacle(sets, step, &node_ids));
     if (!obstacle.empty()) return obstacle;
     restarted_ = step.kind != kDone;
@@ -51,14 +36,13 @@ absl::StatusOr<std::string> Rollout::Take(const RolloutStep& step, const std::ve
     ASSIGN_OR_RETURN(const Pods batch, ChooseBatch(sets, set.pods[step.ordinal], node_ids));
     RETURN_IF_ERROR(Restart(batch));
   } else {
-    RETURN_IF_ERROR(step.kind == kSetOnDelete ? api_->SetOnDelete(set) : api_->SetPartition(set, step.ordinal));
-    if (step.kind == kRestart) log_->Say("Restarting " + set.pods[step.ordinal].name + ".");
+    RETURN_IF_ERROR(api_->SetOnDelete(set));
     api_->Disown(set.name).IgnoreError();  // This often races with an update of the status. The next step repeats it.
   }
   return set.name + " is being updated";
 }
 
-// `next` goes alone if the nodes name no batch, as with an earlier release or without replicas.
+// `next` goes alone if the nodes name no batch, as without replicas.
 absl::StatusOr<Rollout::Pods> Rollout::ChooseBatch(const std::vector<StatefulSetState>& sets, const PodState& next,
                                                    const std::map<std::string, std::string>& node_ids) const {
   if (!next.ready || batch_size_ == 1) return Pods{&next};
@@ -71,7 +55,7 @@ absl::StatusOr<Rollout::Pods> Rollout::ChooseBatch(const std::vector<StatefulSet
       if (pod.outdated && set.selected) pods[pending.emplace_back(node_ids.at(pod.name))] = &pod;
     }
   }
-  // One pod must show that the new revision works. In an upgrade, it is also the first that can plan a batch.
+  // One pod must show that the new revision works.
   const Address planner{updated == nullptr ? next.ip : updated->ip, release_->port};
   ASSIGN_OR_RETURN(const Access access, release_->MakeAccess());
   ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(planner, access));
@@ -91,7 +75,7 @@ absl::Status Rollout::Restart(const Pods& batch) {
   return absl::OkStatus();
 }
 
-// Asks the nodes themselves, since readiness lags behind them, and meant less in earlier releases. Stores the node
+// Asks the nodes themselves, since readiness lags behind them. Stores the node
 // ID of each ready pod under the pod's name.
 absl::StatusOr<std::string> Rollout::FindObstacle(const std::vector<StatefulSetState>& sets, const RolloutStep& step,
                                                   std::map<std::string, std::string>* node_ids) const {
@@ -114,30 +98,22 @@ absl::StatusOr<std::string> Rollout::FindObstacle(const std::vector<StatefulSetS
   return FindUnhealthy(pods, nodes, needs_replicas);
 }
 
-absl::Status RunRollout(const Release& release, const Arguments& arguments, Output& output) {
-  const std::string selector = arguments.Value("--selector"), only = arguments.Value("--only");
-  if (selector.empty()) return absl::InvalidArgumentError("roll needs --selector");
-  if (arguments.Has("--watch")) return RunController(release, arguments, output);
-  ASSIGN_OR_RETURN(KubernetesApi api, KubernetesApi::InCluster(arguments, std::chrono::seconds(30)));
-  JobLog log(&output);
-  Rollout rollout(&release, &api, 1, &log);
-  return RunRolloutJob(log, [&]() -> absl::StatusOr<std::string> {
-    ASSIGN_OR_RETURN(std::vector<StatefulSetState> sets, api.ReadSets(release.sets));
-    RETURN_IF_ERROR(api.ReadPods(selector, &sets));
-    for (StatefulSetState& set : sets) set.selected = only.empty() || set.name == only;
-    return rollout.Take(PlanRollout(sets), sets);
-  });
-}
-
 absl::Status AwaitController(const Release& /*release*/, const Arguments& arguments, Output& output) {
   const std::string name = arguments.Value("--name");
   if (name.empty()) return absl::InvalidArgumentError("await needs --name");
   ASSIGN_OR_RETURN(KubernetesApi api, KubernetesApi::InCluster(arguments, std::chrono::seconds(30)));
   JobLog log(&output);
-  return RunRolloutJob(log, [&]() -> absl::StatusOr<std::string> {
-    ASSIGN_OR_RETURN(const bool done, api.IsRolledOut(name));
-    return done ? "" : "the controller has not finished; see kubectl logs deployment/" + name;
-  });
+  for (int denials = 0;;) {
+    const absl::StatusOr<bool> done = api.IsRolledOut(name);
+    if (done.ok() && *done) break;
+    denials = IsMissingOrDenied(done.status()) ? denials + 1 : 0;
+    if (denials == kMaxDenials || absl::IsFailedPrecondition(done.status())) return done.status();
+    log.Say(done.ok() ? "Waiting: the controller has not finished; see kubectl logs deployment/" + name
+                      : "Retrying: " + Message(done.status()));
+    RETURN_IF_ERROR(Sleep(std::chrono::seconds(1)));
+  }
+  log.Say("The rollout is complete.");
+  return absl::OkStatus();
 }
 
 }  // namespace skein::admin

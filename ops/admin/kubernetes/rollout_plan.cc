@@ -1,6 +1,5 @@
 #include "ops/admin/kubernetes/rollout_plan.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -37,11 +36,11 @@ bool IsRevisionSuspect(const std::vector<StatefulSetState>& sets) {
   return down;
 }
 
-// The ordinal of the pod to update next, or -1. Where the order is free, pods that are down or unready go first.
+// The ordinal of the pod to update next, or -1. Pods that are down or unready go first.
 int NextToUpdate(const StatefulSetState& set) {
   int next = NextOrdinal(set);
   const auto urgency = [&](int ordinal) { return std::pair(set.pods[ordinal].disposable, !set.pods[ordinal].ready); };
-  for (int ordinal = next - 1; set.on_delete && ordinal >= 0; --ordinal) {
+  for (int ordinal = next - 1; ordinal >= 0; --ordinal) {
     if (set.pods[ordinal].outdated && urgency(ordinal) > urgency(next)) next = ordinal;
   }
   return next;
@@ -52,8 +51,7 @@ std::optional<RolloutStep> PlanRepair(const std::vector<StatefulSetState>& sets)
   for (size_t i = 0; i < sets.size(); ++i) {
     const int next = NextToUpdate(sets[i]);
     if (!sets[i].selected || next < 0 || !sets[i].pods[next].disposable) continue;
-    // Kubernetes itself would wait for the updated pods to be ready, which may need this one.
-    return RolloutStep{next < sets[i].partition ? StepKind::kSetPartition : StepKind::kDeletePod, i, next, ""};
+    return RolloutStep{StepKind::kDeletePod, i, next, ""};
   }
   return std::nullopt;
 }
@@ -64,27 +62,10 @@ std::optional<RolloutStep> PlanRestart(const std::vector<StatefulSetState>& sets
     const int next = NextToUpdate(sets[i]);
     if (!sets[i].selected || next < 0) continue;
     const std::string unready = FindUnreadyPod(sets, sets[i].pods[next].name);
-    if (unready.empty())
-      return RolloutStep{sets[i].on_delete ? StepKind::kRestartBatch : StepKind::kRestart, i, next, ""};
+    if (unready.empty()) return RolloutStep{StepKind::kRestartBatch, i, next, ""};
     if (!wait.has_value()) wait = WaitFor(unready + " is not ready");
   }
   return wait;
-}
-
-RolloutStep PlanFinish(const std::vector<StatefulSetState>& sets) {
-  const auto holds_data = [](const StatefulSetState& set) { return !set.name.ends_with("-witness"); };
-  const bool zones = std::ranges::count_if(sets, holds_data) > 1;
-  for (size_t i = 0; i < sets.size(); ++i) {
-    if (!sets[i].selected && (!sets[i].complete || NextOrdinal(sets[i]) >= 0)) continue;
-    // Until then, a missing pod may come back outdated.
-    if (!sets[i].complete) {
-      const std::string unready = FindUnreadyPod(sets);
-      return WaitFor(unready.empty() ? sets[i].name + " is completing its update" : unready + " is not ready");
-    }
-    const int partition = zones ? static_cast<int>(sets[i].pods.size()) : 0;
-    if (sets[i].partition != partition) return {StepKind::kSetPartition, i, partition, ""};
-  }
-  return {};
 }
 
 }  // namespace
@@ -108,18 +89,6 @@ RolloutStep PlanDeletions(const std::vector<StatefulSetState>& sets) {
   if (std::optional<RolloutStep> step = PlanRestart(sets)) return *std::move(step);
   const std::string unready = FindUnreadyPod(sets);
   return unready.empty() ? RolloutStep() : WaitFor(unready + " is not ready");
-}
-
-RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets) {
-  if (std::optional<RolloutStep> step = AwaitObserved(sets)) return *std::move(step);
-  if (std::optional<RolloutStep> step = PlanRepair(sets)) return *std::move(step);
-  for (const StatefulSetState& set : sets) {
-    if (const int next = NextOrdinal(set); next >= set.partition) {
-      return WaitFor(set.pods[next].name + " is about to be restarted");
-    }
-  }
-  if (std::optional<RolloutStep> step = PlanRestart(sets)) return *std::move(step);
-  return PlanFinish(sets);
 }
 
 }  // namespace skein::admin

@@ -24,12 +24,10 @@ struct PodState {
 struct StatefulSetState {
   std::string name;
   int64_t generation = 0;
-  int partition = 0;           // Kubernetes updates the pods from this ordinal on
   bool observed = false;       // the status reflects this generation
-  bool complete = false;       // a pod that is recreated gets the template's revision, whatever the partition is
   bool selected = true;        // this rollout updates the StatefulSet
   std::vector<PodState> pods;  // by ordinal
-  bool on_delete = false;      // there is no partition: Kubernetes updates exactly the pods that are deleted
+  bool on_delete = false;      // Kubernetes updates exactly the pods that are deleted
 
   std::string uid;
   std::string version;              // changes with the specification or the status
@@ -42,8 +40,6 @@ struct StatefulSetState {
 struct RolloutStep {
   enum class Kind : uint8_t {
     kWait,
-    kRestart,       // set the partition to `ordinal`, provided that the nodes are healthy
-    kSetPartition,  // to `ordinal`; this stops no node
     kDeletePod,
     kSetOnDelete,
     kRestartBatch,  // delete a safe batch of pods, or else the one at `ordinal`, provided that the nodes are healthy
@@ -55,13 +51,6 @@ struct RolloutStep {
   int ordinal = 0;
   std::string reason;  // of kWait
 };
-
-// For the Job of charts before 0.5.0, which lowers partitions.
-//
-// At the end, every up-to-date StatefulSet has partition 0. Otherwise Kubernetes would ignore later changes, such as
-// that of `kubectl rollout restart`, and still report success. With several zones the partitions stay raised, because
-// Kubernetes would stop a pod in each zone at once, and those can be all copies of a shard.
-RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets);
 
 // For the controller, which deletes pods. The StatefulSets keep the strategy OnDelete, so Kubernetes restarts nothing
 // by itself, and they never differ from what was applied. kDone means that all pods are also ready.

@@ -105,7 +105,7 @@ absl::Status Site::Survey() {
   for (size_t i = 0; i < nodes.size(); ++i) {
     const absl::Status status = OutlastingFaults(replies[i].status());
     if (ErrorOf(status) == ServerError::kUnsupported)
-      return absl::FailedPreconditionError(nodes[i].Text() + " runs a release without standby clusters: upgrade it");
+      return absl::FailedPreconditionError(nodes[i].Text() + " does not support standby clusters");
     if (!status.ok() && !absl::IsUnavailable(status)) return absl::FailedPreconditionError(Message(status));
     if (!status.ok() || InfoField(replies[i]->text, "cluster_id") != cluster_.id()) {
       lacks(status.ok() ? nodes[i].Text() + " has left the cluster" : Message(status));

@@ -25,9 +25,9 @@ def switch(scene: Scene, mode: str) -> float:
     set_mode(scene, scene.random.sample(fleet.nodes, len(fleet.nodes)), mode)
     fleet.quorum = mode in QUORUM_MODES
     fleet.await_well()
-    if fleet.quorum:  # Between the two quorum modes, only this field changes. Earlier releases lack it.
+    if fleet.quorum:  # Between the two quorum modes, only this field changes.
         kind = "memory" if mode == IN_MEMORY else "disk"
-        await_true(lambda: all(node.cluster_info().get("cluster_quorum_copy_kind", kind) == kind
+        await_true(lambda: all(node.cluster_info()["cluster_quorum_copy_kind"] == kind
                                for node in fleet.data_nodes), fleet.patience, "not every copy has switched to " + mode)
     took = time.monotonic() - began
     scene.last(0.3)

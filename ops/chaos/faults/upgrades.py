@@ -1,9 +1,8 @@
 """Nodes are restarted one after the other, with another binary or the same."""
 
-import contextlib
 from typing import Sequence
 
-from errors import Unexpected, await_true
+from errors import await_true
 from faults import moves
 from faults.fault import FAILOVER, fault
 from faults.processes import replace, stop_cleanly
@@ -34,21 +33,6 @@ def replicas_first(scene: Scene) -> list[Node]:
     return scene.fleet.witnesses + [replica for primary in primaries for replica in scene.roles[primary]] + primaries
 
 
-def _promote(scene: Scene, node: Node) -> None:
-    """A manual failover. Release 0.4.0 may remove the former primary from the in-sync set before that has connected,
-    and only the log shows such a proposal until the voters have decided it."""
-    start = len(node.log_text())
-
-    def decided() -> bool:
-        log = node.log_text()[start:]
-        return log.rfind("proposes to remove") <= log.rfind(", in sync ")
-    scene.fleet.promote(node)
-    scene.fleet.await_well()
-    with contextlib.suppress(Unexpected):  # A proposal that is withdrawn leaves no line in the log.
-        await_true(decided, 5, "the removal is not decided")
-    scene.fleet.await_well()
-
-
 def _mix(scene: Scene, binary: str) -> list[str]:
     """Changes the binary of one node, and makes it work with the others as a primary. Returns what was done."""
     fleet, done = scene.fleet, []
@@ -57,7 +41,8 @@ def _mix(scene: Scene, binary: str) -> list[str]:
     roll(scene, [changed], binary)
     if changed is not first and fleet.can(Need.MAJORITY):
         scene.note("CLUSTER FAILOVER at %s" % changed)
-        _promote(scene, changed)
+        fleet.promote(changed)
+        fleet.await_well()
         scene.roles = fleet.roles()
         done.append("a manual failover")
     # Redis and Valkey cannot read the data of a later version, so nothing returns to their older nodes.
@@ -72,8 +57,6 @@ def _mix(scene: Scene, binary: str) -> list[str]:
         done.append("a slot migration in each direction" if both_ways else "a slot migration")
     # Otherwise the kill would excuse lost writes, and an upgrade must lose none.
     if both_ways and all(map(fleet.can, FAILOVER)) and (fleet.quorum or fleet.all_set("write-commit", "replica")):
-        if binary == local(changed).setup.first_binary:  # Release 0.4.0 can be without voters just after a failover.
-            fleet.await_voters()
         replace(scene, changed)
         scene.roles = fleet.roles()
         done.append("an automatic failover")

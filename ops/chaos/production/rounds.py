@@ -20,7 +20,7 @@ from production.checks.crashes import ABORTED, aborts
 from production.load import PREFIX, RATE, ProductionLoad
 from production.overload import LoadMeter
 from production.plugins import Check, Step
-from production.site import Site, is_release_0_4, open_site
+from production.site import Site, open_site
 from production.stage import Stage
 from record import Run, Trial
 from rounds import event_log
@@ -129,8 +129,7 @@ def sort_findings(trial: Trial, overload: str, result: Result) -> None:
 
 def play(site: Site, trial: Trial, steps: Sequence[Step]) -> None:
     """Takes the steps under load, and records the events and the findings in the trial."""
-    load = ProductionLoad(site.cluster, PREFIX, trial.seed, trial.meter, functions=False,
-                          search=not is_release_0_4(site.setup.binary))
+    load = ProductionLoad(site.cluster, PREFIX, trial.seed, trial.meter, functions=False, search=True)
     stage = Stage(site, load, trial, Undo([]))
     with contextlib.ExitStack() as stack:
         checks = [stack.enter_context(contextlib.closing(check(stage))) for check in plugins.checks()]
@@ -138,9 +137,8 @@ def play(site: Site, trial: Trial, steps: Sequence[Step]) -> None:
             stage.whole.start()
             stage.load.start(RATE, replicas=False)
             _await_writes(stage)
-            if not is_release_0_4(site.setup.first_binary):
-                await_none(lambda: "" if load.searching.answered(0) else
-                           "the search does not start: " + load.searching.last_error, site.cluster.patience)
+            await_none(lambda: "" if load.searching.answered(0) else
+                       "the search does not start: " + load.searching.last_error, site.cluster.patience)
             trial.struck = time.monotonic()
             healthy = all(_take(stage, one, checks) for one in steps) or _recover(stage)
         finally:

@@ -10,7 +10,7 @@ from needs import Need
 from production.admin import Admin, Follower
 from production.cluster import ADMIN, HTTPS_PORT, Cluster, Machine, client_context, new_password
 from production.manual import Manual
-from targets import local, net, tool
+from targets import local, net
 from targets.certificates import Authority
 from targets.local_node import Setup
 from targets.namespaces import Namespaces
@@ -43,22 +43,11 @@ def directives(manual: Manual, options: argparse.Namespace, password: str) -> di
     return {**kept, **shorter_waits, **for_testing, **dict(options.set or ())}
 
 
-def is_release_0_4(binary: str) -> bool:
-    return "0.4.0" in tool.run(binary, "--version")
-
-
-def needs_secret(binary: str) -> bool:
-    """Release 0.4.0 refuses proxy-port without cluster-secret."""
-    return is_release_0_4(binary)
-
-
 def open_site(manual: Manual, options: argparse.Namespace, first_binary: str, libraries: dict[Need, str],
               folder: pathlib.Path, chance: random.Random, undo: Undo) -> Site:
     """Returns when the cluster is healthy, has its users, and is being archived."""
     passwords = {user: new_password() for user in (ADMIN, *manual.users)}
     settings = directives(manual, options, passwords[ADMIN])
-    if any(map(needs_secret, {first_binary, options.node})):
-        settings["cluster-secret"] = new_password()
     with uninterrupted():
         network = Namespaces()
         undo.add("remove the network", network.close)

@@ -17,7 +17,7 @@ from judge.history import Finding, Outcome, Verdict, Write
 from judge.linear import SharedKey
 from meter import Meter
 from production.load import PREFIX
-from production.site import Site, is_release_0_4
+from production.site import Site
 from router import Answer, Router
 from shared import values_of
 
@@ -32,12 +32,9 @@ def parts_of(key: SharedKey) -> list[str]:
 
 
 class WholeLoad:
-    """It has no keys and does nothing in a round with release 0.4.0, which has no whole databases."""
-
     def __init__(self, site: Site, seed: int, meter: Meter) -> None:
-        possible = not any(map(is_release_0_4, {site.setup.first_binary, site.setup.binary}))
-        self.keys = [SharedKey("%swhole:%d" % (PREFIX, index)) for index in range(_KEYS) if possible]
-        self.slots = {SLOT} if possible else set()
+        self.keys = [SharedKey("%swhole:%d" % (PREFIX, index)) for index in range(_KEYS)]
+        self.slots = {SLOT}
         self.in_doubt: list[tuple[SharedKey, Write, str]] = []  # each write that got INDOUBT, with that reply
         self._site, self._seed, self._meter = site, seed, meter
         self._findings: dict[tuple[str, str], str] = {}  # the first example for each kind and key
@@ -46,9 +43,8 @@ class WholeLoad:
         self._running: list[concurrent.futures.Future[None]] = []
 
     def start(self) -> None:
-        if self.keys:
-            self._site.admin.on(self._site.cluster.members[0], "database", DATABASE, "whole")
-            self._running = [self._threads.submit(self._client, index) for index in range(_CLIENTS)]
+        self._site.admin.on(self._site.cluster.members[0], "database", DATABASE, "whole")
+        self._running = [self._threads.submit(self._client, index) for index in range(_CLIENTS)]
 
     def stop(self) -> None:
         """Raises the exception of a client that failed."""

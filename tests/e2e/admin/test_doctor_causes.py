@@ -90,9 +90,8 @@ def test_status_shows_no_slots_of_an_unsharded_cluster(make_node: Factory) -> No
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
-def test_the_findings_of_an_older_node_are_shown(make_node: Factory) -> None:
+def test_the_findings_of_the_previous_release_are_shown(make_node: Factory) -> None:
     node = make_node(binary=PREVIOUS, cluster_bootstrap="yes").start()
     node.await_state("ok")
     assert "risk (no-replica)" in admin("doctor", at(node))

@@ -46,12 +46,11 @@ def recover_moved_cluster(groups: list[tuple[harness.Node, list[harness.Node]]],
     # From then on, each primary sees the other shard's outage too.
     for one, other in (primaries, reversed(primaries)):
         await_that(lambda: view(one)[other.node_id()][0] & {"fail", "fail?"})
-    has_history = primaries[0].info("server")["skein_version"] != "0.2.0"
-    for node in replicas + primaries if has_history else replicas:
+    for node in replicas + primaries:
         found = await_findings(node, "no-in-sync-copy", 2, saying="(replica, %d keys" % KEYS)
         assert {target(finding) for finding in found} == {primary.port for primary in primaries}, found
     for finding in found:
-        assert (b"No reachable copy has a write" if has_history else b"the logs cannot show") in finding[b"may-lose"]
+        assert b"No reachable copy has a write" in finding[b"may-lose"]
         apply(finding)
     for primary, replica, tag in zip(primaries, replicas, "ba"):
         expect_keys(primary, 2 * KEYS, tag)
@@ -66,7 +65,6 @@ def test_a_cluster_on_new_storage_keeps_every_write(make_groups: Factory) -> Non
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_2
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
 def test_primaries_of_the_previous_release_are_compared(make_groups: Factory) -> None:
     recover_moved_cluster(make_groups((1, 1), **quorum.SETTINGS), PREVIOUS)

@@ -1,6 +1,5 @@
 """cluster-databases: several databases in cluster mode."""
 
-import os
 import pathlib
 import random
 import threading
@@ -14,7 +13,7 @@ from support import clusters, harness
 from support.clusters import join
 from support.databases import TAG, alone, fill, run, sizes
 from support.migrations import begin, ended, move
-from support.replicas import caught_up, linked, replication
+from support.replicas import caught_up, linked
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -146,18 +145,6 @@ def check_smaller_target(source, target):
 
 def test_a_target_with_fewer_databases(make_node):
     check_smaller_target(make_node(cluster_databases=4).start(), make_node().start())
-
-
-@pytest.mark.legacy
-@pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only legacy")
-def test_beside_the_previous_release(make_node):
-    source = make_node(cluster_databases=4, cluster_announce_client_ipv4="192.0.2.1").start()
-    nodes = [source, make_node(binary=os.environ["SKEIN_PREVIOUS_NODE"]).start()]
-    check_smaller_target(*nodes)
-    older = join(nodes, make_node(binary=os.environ["SKEIN_PREVIOUS_NODE"]))
-    older.call("CLUSTER", "REPLICATE", source.node_id())
-    await_that(lambda: "the primary has 4 databases: upgrade" in older.log_text())
-    assert replication(source)["connected_slaves"] == "0"
 
 
 def test_key_by_key(make_cluster):

@@ -168,7 +168,6 @@ def test_primaries_leave_a_host_once_the_cluster_is_at_rest(make_node: MakeNode)
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
 def test_nodes_of_the_latest_release_take_part(make_node: MakeNode) -> None:
     nodes = [make_node(binary=PREVIOUS if index % 2 else None, cluster_primaries=3, cluster_replicas=2,

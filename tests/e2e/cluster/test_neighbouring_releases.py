@@ -10,9 +10,10 @@ from conftest import skein_only
 from support import clusters, harness, proxies, quorum
 from support.admin_tool import admin, at
 from support.caches import Cache
-from support.later_release import LaterRelease
+from support.logins import log_in_as
+from support.other_release import OtherRelease
 from support.proxies import MakeNode
-from support.replicas import caught_up, replication
+from support.replicas import caught_up, linked, replication
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -31,7 +32,7 @@ def nodes(request: pytest.FixtureRequest, make_node: MakeNode) -> Iterator[list[
         yield clusters.form([make(), make(binary=PREVIOUS), make(binary=PREVIOUS)], ROLES)
         return
     with contextlib.ExitStack() as stack:
-        paths = {port: stack.enter_context(LaterRelease(port + 10000, proxies.SECRET))
+        paths = {port: stack.enter_context(OtherRelease(port + 10000, proxies.SECRET, minor=9))
                  for port in (harness.free_port() for _ in ROLES)}
         formed = clusters.form([make(port=port, cluster_announce_bus_port=path.port) for port, path in paths.items()],
                                ROLES)
@@ -47,7 +48,6 @@ def test_commands_messages_events_and_records_reach_the_other_release(nodes: lis
             assert client.call("MSET", "a", entry.port, "b", entry.port) == b"OK"
         assert ours.call("GET", "b") == theirs.call("GET", "a") == b"%d" % entry.port
 
-    # A release before 0.4.0 would be sent every message, and would never be asked for its subscriptions.
     with theirs.client() as subscriber:
         subscriber.call("SUBSCRIBE", "news")
         ours.call("PUBLISH", "news", "text")
@@ -57,7 +57,7 @@ def test_commands_messages_events_and_records_reach_the_other_release(nodes: lis
     ours.call("CONFIG", "SET", "timeout", 123)
     await_that(lambda: "timeout to 123" in str(theirs.call("CLUSTER", "TIMELINE")), lambda: admin("events", at(ours)))
 
-    # Below record level 5, the whole result would be logged.
+    # The formula is logged, not its result.
     ours.call("SADD", "{b}set", *("member %d" % number for number in range(10000)))
     before = int(replication(ours)["master_repl_offset"])
     ours.call("SUNIONSTORE", "{b}copy", "{b}set")
@@ -94,3 +94,25 @@ def test_no_key_of_the_other_release_stays_in_a_cache(nodes: list[harness.Node],
             cache.values[b"a"] = cache.call("GET a")
             nodes[1].call("INCR", "a")
             await_that(lambda: cache.take() and not cache.values)
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
+def test_a_cluster_with_a_secret_and_a_password_is_upgraded_and_rolled_back(make_node: MakeNode) -> None:
+    members = [make_node(binary=PREVIOUS, appendonly="yes", cluster_secret=proxies.SECRET, requirepass="password",
+                         masterauth="password") for _ in ROLES]
+    for node in members:
+        log_in_as(node, "default", "password")
+    first, _, second = clusters.form(members, ROLES)
+    writes = 0
+    for binary in (harness.BINARY, str(PREVIOUS)):
+        for node in reversed(members):
+            assert node.terminate() == 0
+            node.binary = binary
+            node.start()
+            clusters.await_whole(members)
+            await_that(lambda: linked(first) or linked(second), lambda: quorum.logs(members))
+            primary, replica = sorted((first, second), key=linked)
+            writes += 1
+            assert await_that(lambda: primary.call("INCR", "b")) == writes
+            caught_up(primary, replica)

@@ -233,18 +233,3 @@ def test_new_subscriptions_hold_beside_the_previous_release(make_node: Callable[
                 subscriber.call("SUBSCRIBE", channel)
                 publisher.call("PUBLISH", channel, number)
                 assert subscriber.reply()[-1] == b"%d" % number
-
-
-@pytest.mark.legacy_0_3
-@pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
-def test_a_node_of_0_3_gets_everything(make_node: Callable[..., harness.Node]) -> None:
-    nodes = [make_node().start(), make_node(binary=PREVIOUS).start()]
-    clusters.form(nodes)
-    for source, target in (nodes, nodes[::-1]):
-        with source.client() as publisher, target.client() as subscriber:
-            publisher.call("PUBLISH", "nobody", "x")
-            subscriber.call("SUBSCRIBE", "news")
-            sizes = [0, 70_000, 3_000_000, 5]
-            publisher.pipeline([("PUBLISH", "news", numbered(number, size)) for number, size in enumerate(sizes)])
-            assert [len(subscriber.reply()[-1]) - 8 for _ in sizes] == sizes
-    await_that(lambda: counter(nodes[1], "stats_messages_publish_received") == 5)

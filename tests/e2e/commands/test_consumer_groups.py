@@ -160,30 +160,6 @@ def test_what_only_redis_has(make_node: MakeNode, tmp_path: pathlib.Path) -> Non
     assert re.search('XGRELEASE "s" "work" .*"290-0"', said)
 
 
-def test_an_older_replica_holds_groups_back(make_node: MakeNode) -> None:
-    """Version 4 of the replication protocol reads streams, but no groups."""
-    node = make_node(**ALONE).start()
-    with node.client() as older:
-        assert older.call("LOGSYNC", 4, "a" * 40, "-", 7000, "0/1", 16, "part", 0, "-").startswith(b"FULL 4 ")
-        node.call("XADD", "s", 1, "f", "v")
-        with pytest.raises(resp.Error, match="older version"):
-            node.call("XGROUP", "CREATE", "s", "g", 0)
-    await_that(lambda: node.call("XGROUP", "CREATE", "s", "g", 0))
-
-
-def test_an_older_replica_is_refused_once_there_are_groups(make_node: MakeNode) -> None:
-    node = make_node(cluster_bootstrap="yes", appendonly="yes", storage_shards=2).start()
-    node.await_state("ok")
-    node.call("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
-    node.kill()
-    node.start().await_state("ok")
-    for flow in ("0/2", "1/2"):
-        with pytest.raises(resp.Error, match="upgrade this replica first"):
-            node.call("LOGSYNC", 4, "a" * 40, "-", 7000, flow, 16, "part", 0, "-")
-    assert node.call("XGROUP", "DESTROY", "s", "g") == 1
-    assert node.call("LOGSYNC", 4, "a" * 40, "-", 7000, "0/2", 16, "part", 0, "-").startswith(b"FULL 4 ")
-
-
 def read(consumer: str, *keys: str) -> list[object]:
     return ["XREADGROUP", "GROUP", "g", consumer, "BLOCK", 0, "STREAMS", *keys, *(">" for _ in keys)]
 

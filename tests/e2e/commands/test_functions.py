@@ -109,14 +109,3 @@ def test_redis_cli_gives_them_to_a_node_that_it_adds(make_node):
     load(member, "shared")
     harness.run(["redis-cli", "--cluster", "add-node", *("127.0.0.1:%d" % one.port for one in (newcomer, member))])
     assert callable_in(newcomer) == {"shared"}
-
-
-@pytest.mark.parametrize("version", [1, 2])
-def test_they_do_not_change_while_a_replica_could_not_read_it(make_node, version):
-    node = make_node(cluster_enabled="no", appendonly="yes").start()
-    with node.client() as older:
-        assert older.call("LOGSYNC", version, "a" * 40, "-", 7000, "0/1", 16, "part", 0, "-").startswith(b"FULL")
-        with pytest.raises(resp.Error, match="older version"):
-            load(node, "new")
-        assert node.call("EVAL", "return redis.call('incr', 'n')", 0) == 1
-    await_that(lambda: node.call("FUNCTION", "FLUSH"))

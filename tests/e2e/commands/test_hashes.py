@@ -1,9 +1,8 @@
-"""Hashes, small and large, wherever they go: the log, a base, redis-server, a replica, an older replica."""
+"""Hashes, small and large, wherever they go: the log, a base, redis-server, a replica."""
 
 import pytest
 import redis
 
-import resp
 import launcher
 import peers
 from conftest import skein_only
@@ -77,18 +76,3 @@ def test_hashes_go_to_valkey_and_come_back(make_node, tmp_path):
         for key in ("small", "large", "long"):
             ours.restore(key, max(0, theirs.pttl(key)), theirs.dump(key))
     check(node.port)
-
-
-def test_an_older_replica_is_written_what_it_can_read(make_node):
-    """A replica of the first release reads no hashes, and no names of events: they are not sent to it."""
-    node = make_node(cluster_enabled="no", appendonly="yes").start()
-    with node.client() as client, node.client() as older:
-        assert client.call("HSET", "h", "f", "1") == 1
-        client.call("DEL", "h")
-        assert older.call("LOGSYNC", 1, "a" * 40, "-", 7000, "0/1", 16, "part", 0, "-").startswith(b"FULL 1 ")
-        poll_until(lambda: node.info("replication")["connected_slaves"] == "1", 10)
-        with pytest.raises(resp.Error, match="older version"):
-            client.call("HSET", "h", "f", "1")
-        assert client.call("INCR", "n") == 1
-        older.close()
-        poll_until(lambda: not isinstance(client.pipeline([("HSET", "h", "f", "1")])[0], resp.Error), 10)

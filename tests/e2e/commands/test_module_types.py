@@ -15,7 +15,7 @@ from support import clusters, harness, migrations, quorum
 from support.admin_tool import Factory, admin, admin_json, at
 from support.module_source import ModuleSource
 from support.redis_primary import MakeNode
-from support.replicas import caught_up, follow, linked
+from support.replicas import caught_up, follow
 from support.scripted_primary import full_sync, scripted_link
 from support.sync_stream import ask, read_bulk, read_change
 from support.waits import await_that
@@ -337,109 +337,3 @@ def test_the_previous_release_replicates_imports_and_loads_the_type(kind: Kind, 
     source.binary = str(PREVIOUS)
     source.start()
     await_that(lambda: state(source) == on_previous)
-
-
-def assert_refused(node: harness.Node, command: Command) -> None:
-    with pytest.raises(resp.Error, match="older version"):
-        node.call(*command)
-
-
-@pytest.mark.legacy_0_2
-@needs_previous
-def test_an_older_replica_and_the_type_exclude_each_other(kind: Kind, start: MakeNode) -> None:
-    primary, old = run(start(appendonly="yes"), kind.filling()), run(start(binary=PREVIOUS), [["SET", "kept", 1]])
-    old.call("REPLICAOF", "127.0.0.1", primary.port)
-    await_that(lambda: "upgrade this replica first" in old.log_text())
-    assert old.call("GET", "kept") == b"1"
-    payload = primary.call("DUMP", SMALL)
-    run(primary, [*kind.changes(), ["XGROUP", "CREATE", "stream", "group", 0, "MKSTREAM"], ["DEL", *SIZES]])
-    await_that(lambda: linked(old))
-    assert_refused(primary, kind.create(SMALL, 10))
-    assert_refused(primary, ["RESTORE", SMALL, 0, payload])
-    assert old.call("KEYS", "*") == [b"stream"]
-
-
-@pytest.mark.legacy_0_2
-@needs_previous
-def test_an_older_replica_of_a_replica_waits_with_its_data(kind: Kind, start: MakeNode) -> None:
-    primary, middle, old = run(start(), [["SET", "kept", 1]]), start(), start(binary=PREVIOUS)
-    follow(middle, primary)
-    follow(old, middle)
-    primary.call(*kind.create(SMALL, 10))
-    await_that(lambda: "upgrade this replica first" in old.log_text(), old.log_text)
-    assert old.call("GET", "kept") == b"1"
-    run(primary, [["DEL", SMALL], ["SET", "later", 1]])
-    await_that(lambda: old.call("GET", "later"))
-
-
-@pytest.mark.legacy_0_2
-@needs_previous
-def test_an_older_member_counts_while_it_is_down(kind: Kind, make_cluster: Factory, make_node: MakeNode) -> None:
-    primary = make_cluster(1)[0]
-    old = clusters.join([primary], make_node("replica", binary=PREVIOUS), primary)
-    old.terminate()
-    await_that(lambda: primary.info("replication")["connected_slaves"] == "0")
-    assert_refused(primary, kind.create(SMALL, 10))
-    old.binary = primary.binary
-    old.start()
-    await_that(lambda: primary.call(*kind.create(SMALL, 10)))
-    await_that(lambda: old.call("DBSIZE") == 1)
-
-
-@pytest.mark.legacy_0_2
-@needs_previous
-def test_a_migration_to_an_older_node_fails_before_a_key_moves(kind: Kind, make_node: MakeNode) -> None:
-    source, target = nodes = [make_node().start(), make_node(binary=PREVIOUS).start()]
-    clusters.form(nodes)
-    expected = state(run(source, [*kind.filling(), ["XGROUP", "CREATE", "b", "group", 0, "MKSTREAM"]]))
-    migrations.begin(source, target, SLOT, SLOT)
-    assert "runs an older release: upgrade it first" in migrations.ended(source)["message"]
-    migrations.ended(target)
-    assert migrations.stored(target, [SLOT]) == 0 and state(source) == expected
-    source.call("DEL", *SIZES)
-    migrations.move(source, target, SLOT, SLOT)
-
-
-@pytest.mark.legacy_0_2
-@needs_previous
-def test_a_rollback_needs_the_keys_deleted_and_the_aof_rewritten(kind: Kind, start: MakeNode) -> None:
-    node = run(start(appendonly="yes"), [*kind.filling(), ["SET", "kept", 1]])
-    expected, current = state(node), node.binary
-    for _ in ("in records", "in the base"):
-        node.terminate()
-        node.binary = str(PREVIOUS)
-        assert node.launch().wait() == 2
-        node.binary = current
-        assert state(node.start()) == expected
-        rewrite(node, [])
-    node.call("DEL", *SIZES)
-    rewrite(node, [])
-    node.terminate()
-    node.binary = str(PREVIOUS)
-    assert node.start().call("KEYS", "*") == [b"kept"]
-
-
-@pytest.mark.legacy_0_2
-@needs_previous
-@pytest.mark.parametrize("restart", [False, True])
-def test_an_older_replica_returns_after_the_keys_came_and_went(kind: Kind, start: MakeNode, restart: bool) -> None:
-    primary, old = run(start(appendonly="yes"), [["SET", "kept", 1]]), start(binary=PREVIOUS, appendonly="yes")
-    follow(old, primary)
-    old.terminate()
-    await_that(lambda: primary.call(*kind.create(SMALL, 10)))
-    run(primary, [["DEL", SMALL], ["SET", "b", 1]])
-    if restart:
-        rewrite(primary, [])
-        primary.terminate()
-        primary.start()
-    old.directives["replicaof"] = ("127.0.0.1", primary.port)
-    old.start()
-    await_that(lambda: old.call("EXISTS", "kept", "b") == 2, old.log_text)
-
-
-@pytest.mark.legacy_0_2
-@needs_previous
-def test_both_versions_accept_the_line_that_hides_json_from_dapr(start: MakeNode) -> None:
-    for version in ({"binary": PREVIOUS}, {}):
-        with pytest.raises(resp.Error, match="^ERR unknown command"):
-            start(rename_command=("JSON.GET", ""), **version).call("JSON.GET")

@@ -147,7 +147,6 @@ def test_a_manual_failover_does_without_the_vote_of_a_full_primary(disks: Disks)
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
 @pytest.mark.parametrize("older", ["replica", "voters"])
 def test_a_hung_primary_is_replaced_beside_the_previous_release(disks: Disks, older: str) -> None:

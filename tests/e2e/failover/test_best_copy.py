@@ -288,7 +288,6 @@ def test_the_writes_of_a_later_primary_outrank_a_longer_log(make_node: Make) -> 
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
 def test_records_are_fetched_from_the_previous_release(make_node: Make) -> None:
     shard = Shard(make_node, binaries=(None, PREVIOUS))

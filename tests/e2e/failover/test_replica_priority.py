@@ -84,10 +84,9 @@ def test_priority_zero_is_still_elected_in_a_sharded_cluster(make_node: MakeNode
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 @MODES
-def test_the_previous_release_has_the_default_priority(make_node: MakeNode, mode: str) -> None:
+def test_the_previous_release_respects_priorities(make_node: MakeNode, mode: str) -> None:
     primary, old, new = nodes = sentinels.form(make_node, write_commit=mode, binary=PREVIOUS)
     assert new.terminate() == 0
     new.binary = harness.BINARY

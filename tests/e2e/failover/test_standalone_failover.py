@@ -1,6 +1,5 @@
 """FAILOVER: a standalone primary exchanges roles with a replica."""
 
-import os
 import signal
 import socket
 import subprocess
@@ -203,22 +202,13 @@ def test_refusals(make_node, single):
     assert error(replica, "FAILOVER") == "ERR FAILOVER is not valid when server is a replica."
 
     def ask(run_id, end):
-        return error(replica, "LOGSYNC", 5, run_id, "-", 7000, "0/1", 16, "failover", end, "-")
+        return error(replica, "LOGSYNC", 8, run_id, "-", 7000, "0/1", 16, "failover", end, "-")
 
     assert "not a replica of this primary" in ask("a" * 40, 0)
     assert "has not caught up" in ask(primary.info()["run_id"], 1 << 40)
     replica.kill()
     await_that(lambda: replication(primary)["connected_slaves"] == "0")
     assert error(primary, "FAILOVER") == "ERR FAILOVER requires connected replicas."
-
-
-@pytest.mark.legacy
-@pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only legacy")
-def test_a_replica_of_the_previous_release_is_refused(make_node):
-    primary = make_node(cluster_enabled="no").start()
-    follow(make_node(binary=os.environ["SKEIN_PREVIOUS_NODE"], cluster_enabled="no").start(), primary)
-    assert "older release" in error(primary, "FAILOVER")
-    assert primary.call("SET", "key", 1) == b"OK"
 
 
 @pytest.mark.extras

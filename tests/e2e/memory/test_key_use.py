@@ -178,7 +178,6 @@ def test_migrate(make: Make) -> None:
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_2
 @pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only upgrade")
 def test_the_previous_release_replicates_imports_and_loads_the_data(make: Make) -> None:
     previous = os.environ["SKEIN_PREVIOUS_NODE"]

@@ -272,9 +272,8 @@ def test_following_outlasts_its_node(make_cluster: Factory, tmp_path: pathlib.Pa
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="SKEIN_PREVIOUS_NODE is not set")
-def test_the_previous_release_is_left_alone(make_node: Factory) -> None:
+def test_the_previous_release_shares_the_timeline(make_node: Factory) -> None:
     old, new, rolled_back = nodes = [make_node(binary=binary) for binary in (PREVIOUS, None, None)]
     clusters.form(nodes)
     await_event([new, rolled_back], "join", at(rolled_back))

@@ -1,4 +1,4 @@
-"""What a released version wrote opens whole, and what it offered by name is still there (tests/released)."""
+"""What a released version wrote opens whole, and what the manual of 0.5.0 names is still there (tests/released)."""
 
 import json
 import pathlib
@@ -148,9 +148,12 @@ def test_a_standby_continues_without_a_copy(make_node: Factory, start_link: Fact
 
 
 @pytest.mark.unsanitized  # The allocator fields of INFO need jemalloc.
-def test_every_name_still_works(make_node, released):
+def test_every_documented_name_still_works(make_node):
     def names(table: str) -> set[str]:
-        return set((released / table).read_text(encoding="ascii").split())
+        listed, documented = (set((RELEASED / "06a7234" / name).read_text(encoding="ascii").split())
+                              for name in (table, "documented.txt"))
+        assert len(listed & documented) > 50
+        return listed & documented
 
     node = make_node(cluster_bootstrap="yes", appendonly="yes", client_loops=2, storage_shards=2).start()
     with node.client() as client:

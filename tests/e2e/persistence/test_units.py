@@ -17,14 +17,13 @@ from support import clusters, harness, quorum
 from support.cross_shard_writes import (INCREMENT, KEYS, KEYS_OF, OPTIONS, SHARDS, Make, add_replica, await_values,
                                         incrementing, make_primary, serving, values)
 from support.harness import Node
-from support.replicas import caught_up, linked, replication
+from support.replicas import linked, replication
 from support.runbooks import AOF
 from support.waits import await_that
 from support.wire import Wire
 
 pytestmark = skein_only
 
-PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 OVERFLOW: list[tuple[Any, ...]] = [("SET", "{%s}" % KEYS[0], "x" * 100000)] * 90  # the backlog of storage shard 0
 
 
@@ -454,35 +453,3 @@ def test_a_copy_in_memory_with_part_of_a_unit_can_be_forced_to_take_over(make_no
                or replica.call("CLUSTER", "FAILOVER", "TAKEOVER", "ACCEPT-DATA-LOSS"), replica.log_text)
     quorum.await_writable(replica)
     assert values(replica) == [2, 1, 1] and "accepting incomplete transactions" in replica.log_text()
-
-
-@pytest.mark.legacy_0_3
-@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy-0.3")
-def test_0_3_follows_units_and_may_divide_one(make_node: Make) -> None:
-    primary, wire = make_proxied(make_node)
-    primary.call(*INCREMENT)
-    old, late = add_replica(make_node, primary, binary=PREVIOUS), add_replica(make_node, primary)
-    for node in (old, late):
-        await_values(node, [1, 1, 1])
-    late.terminate()
-    with send_partly(primary, wire, old):
-        await_values(old, [2, 1, 2])
-        primary.kill()
-    old.call("CLUSTER", "FAILOVER", "TAKEOVER")
-    wire.held = None
-    # Its data counts: on a replica that had no part, on one that had all, and after an upgrade or a rollback.
-    for node in (late, primary):
-        await_values(node.start(), [2, 1, 2])
-    quorum.await_writable(old)
-    old.call(*INCREMENT)
-    for node in (primary, late):
-        await_values(node, [3, 2, 3])
-        caught_up(old, node)
-    for node in (primary, late, old):
-        node.kill()
-    old.binary, primary.binary = primary.binary, old.binary
-    for node in (primary, late, old):
-        node.start()
-    for node in (primary, late, old):
-        await_values(node, [3, 2, 3])
-    assert not list(old.folder.glob("lost-records-*"))

@@ -273,71 +273,7 @@ def test_a_redis_replica_gets_the_value_of_an_operation_that_it_may_lack(make_no
     assert everything(older) == everything(node)
 
 
-@pytest.mark.legacy_0_3
-@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
-def test_rolling_back_after_formulas(make_node: MakeNode) -> None:
-    """Follows docs/upgrading.md, with new results between all steps."""
-    def rewrite(node: harness.Node) -> None:
-        node.call("BGREWRITEAOF")
-        await_that(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0")
-
-    def compute() -> None:
-        for command in results():
-            primary.call(*command)
-
-    def await_replicas() -> None:
-        caught_up(primary, first)
-        caught_up(primary, second)
-
-    def start_previous(node: harness.Node) -> None:
-        node.binary = PREVIOUS
-        node.start()
-
-    primary = make_node(cluster_enabled="no", appendonly="yes").start()
-    first, second = (make_node(cluster_enabled="no", appendonly="yes", replicaof=("127.0.0.1", primary.port)).start()
-                     for _ in range(2))
-    for command in sources():
-        primary.call(*command)
-    await_replicas()
-    compute()
-    await_replicas()
-    assert first.terminate() == 0
-    os.rename(os.path.join(first.folder, "appendonlydir"), os.path.join(first.folder, "renamed"))
-    start_previous(first)
-    compute()
-    await_replicas()
-    rewrite(second)
-    compute()
-    await_replicas()
-    assert second.terminate() == 0
-    start_previous(second)
-    rewrite(primary)
-    compute()
-    await_replicas()
-    expected = everything(primary)
-    assert everything(first) == everything(second) == expected
-    assert primary.terminate() == 0
-    start_previous(primary)
-    assert everything(primary) == expected
-
-
-@pytest.mark.legacy_0_3
-@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
-def test_rolling_back_a_node_without_a_replica(make_node: MakeNode) -> None:
-    node = make_node(cluster_enabled="no", appendonly="yes").start()
-    for command in (*sources(), *results()):
-        node.call(*command)
-    expected = everything(node)
-    node.call("CLIENT", "PAUSE", 600000, "WRITE")
-    node.call("BGREWRITEAOF")
-    await_that(lambda: node.info("persistence")["aof_rewrite_in_progress"] == "0")
-    assert node.terminate() == 0
-    node.binary = PREVIOUS
-    assert everything(node.start()) == expected
-
-
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_a_stopped_member_of_the_previous_release_can_continue(make_node: MakeNode) -> None:
     primary = make_node(cluster_bootstrap="yes", appendonly="yes").start()
@@ -371,7 +307,6 @@ def test_a_shard_of_this_release_logs_formulas(make_node: MakeNode) -> None:
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_3
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 def test_the_previous_release_reads_these_records(make_node: MakeNode) -> None:
     node, redis = make_node(cluster_enabled="no", appendonly="yes").start(), start_primary(make_node)

@@ -1,6 +1,5 @@
 """proxy-port: configuration, users, TLS, limits, and who may open a link."""
 
-import os
 import pathlib
 from typing import Any
 
@@ -15,7 +14,6 @@ from support.tls_site import Site
 from support.waits import await_that
 
 pytestmark = skein_only
-PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 
 
 @pytest.mark.parametrize("directives, complaint", [
@@ -165,30 +163,3 @@ def ping_from_afar(folder: str) -> str:
 def test_protected_mode(tmp_path: pathlib.Path) -> None:
     with private_network.started(ping_from_afar, str(tmp_path)) as result:
         assert result().startswith("-DENIED")
-
-
-@pytest.mark.legacy_0_3
-@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy-0.3")
-def test_an_owner_of_0_3_is_named_and_left_alone(make_node: MakeNode) -> None:
-    settings = {"cluster_secret": proxies.SECRET, "appendonly": "yes"}
-    entry = make_node(proxy_port=harness.free_port(), cluster_node_timeout=4000, **settings).start()
-    old = make_node(binary=PREVIOUS, **settings).start()
-    clusters.form([entry, old])
-    old.call("SET", "a", "old")
-    with connect(entry) as client, old.client() as subscriber:
-        client.call("SET", "b", "old")
-        replies = client.pipeline([["GET", "a"], ["SET", "a", 1], ["MSET", "b", 1, "a", 1], ["FLUSHALL"]])
-        named = "CLUSTERDOWN The node %s:%d cannot be used: its release has no proxy-port: upgrade it" % (
-            old.announced, old.port)
-        assert [str(reply) for reply in replies[:2]] == [named, named]
-        assert [str(reply).split()[0] for reply in replies[2:]] == ["CLUSTERDOWN", "CLUSTERDOWN"]
-        assert client.call("GET", "b") == old.call("GET", "a") == b"old"
-        assert entry.log_text().count("cannot forward commands") == 1 and "errorstat_ERR" not in old.info("errorstats")
-        subscriber.call("SUBSCRIBE", "news")
-        client.call("PUBLISH", "news", "text")
-        assert subscriber.reply()[2] == b"text"
-    assert old.terminate() == 0
-    old.binary = entry.binary
-    clusters.await_whole([entry, old.start()])
-    with connect(entry) as client:
-        assert client.call("MGET", "a", "b") == [b"old", b"old"]

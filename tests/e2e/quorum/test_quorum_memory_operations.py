@@ -7,13 +7,12 @@ from typing import Any
 
 import pytest
 
-import resp
 from benchmarks import mixed_data
 from conftest import skein_only
-from support import clusters, doctor, harness, proxies
+from support import clusters, doctor, proxies
 from support.admin_tool import admin, at
 from support.quorum import (QUORUM_TIMEOUT_ONLY, SAFE_NODE_TIMEOUT, SETTINGS, MakeNode, await_in_sync, await_state,
-                            await_value, await_verified, await_voters, field, form, logs)
+                            await_value, await_verified, await_voters, form, logs)
 from support.replicas import linked
 from support.waits import await_that
 
@@ -92,46 +91,11 @@ def test_a_backup_refills_a_restarted_cluster_and_its_replicas(make_node: MakeNo
 
 @pytest.mark.upgrade
 @needs_previous
-def test_the_mode_waits_for_an_upgrade_and_is_switched_off_for_a_rollback(make_node: MakeNode) -> None:
-    settings = {**SETTINGS, "write_commit": "memory", "appendonly": "no", "cluster_node_timeout": SAFE_NODE_TIMEOUT}
-    primary, old, voter = nodes = clusters.form(
-        [make_node(binary=binary, **settings) for binary in (None, PREVIOUS, None)], "P0S")
-    await_that(lambda: linked(old))
-
-    def reinstall(binary: str, mode: str) -> None:
-        assert old.terminate() == 0
-        old.binary = binary
-        old.directives["write_commit"] = mode
-        old.start()
-
-    with pytest.raises(resp.Error, match="write-commit"):
-        old.call("CONFIG", "SET", "write-commit", "quorum-memory")
-    for node in (primary, voter):
-        node.call("CONFIG", "SET", "write-commit", "quorum-memory")
-    (finding,) = doctor.await_findings(primary, "quorum-partial")
-    primary.call("SET", "b", "kept")
-    assert field(primary, "state") == "starting"
-    assert b"Upgrade" in finding[b"fix"] and finding[b"commands"] == []
-
-    reinstall(harness.BINARY, "quorum-memory")
-    await_state(nodes, "on")
-    await_in_sync(primary, old)
-
-    for node in nodes:
-        node.call("CONFIG", "SET", "write-commit", "memory")
-    await_state(nodes, "off")
-    reinstall(PREVIOUS, "memory")
-    await_that(lambda: linked(old) and old.call("CLUSTER", "FAILOVER"), lambda: logs(nodes))
-    await_value(old, "b", b"kept")
-
-
-@pytest.mark.upgrade
-@needs_previous
 def test_a_copy_in_memory_and_one_of_the_previous_release_replace_each_other(make_node: MakeNode) -> None:
-    settings = {**SETTINGS, "cluster_node_timeout": SAFE_NODE_TIMEOUT}
-    new = {"write_commit": "quorum-memory"}  # with an AOF, because release 0.4.0 counts only syncs
+    settings = {**SETTINGS, "write_commit": "quorum-memory", "appendonly": "no",
+                "cluster_node_timeout": SAFE_NODE_TIMEOUT}
     primary, replica, _ = nodes = clusters.form(
-        [make_node(**{**settings, **own}) for own in (new, {"binary": PREVIOUS}, new)], "P0S")
+        [make_node(binary=binary, **settings) for binary in (None, PREVIOUS, None)], "P0S")
     await_state(nodes, "on")
     for value in (b"first", b"second"):
         await_in_sync(primary, replica)
@@ -142,5 +106,3 @@ def test_a_copy_in_memory_and_one_of_the_previous_release_replace_each_other(mak
         await_value(replica, "b", value)
         primary, replica = replica, primary.start()
         await_that(lambda: linked(replica), lambda: logs(nodes))
-    (finding,) = doctor.await_findings(primary, "unequal-setting", saying="write-commit differs")
-    assert b"Upgrade" in finding[b"fix"] and finding[b"commands"] == []

@@ -1,6 +1,5 @@
 """write-commit quorum: how a cluster enters and leaves the mode, and what the mode refuses."""
 
-import os
 
 import pytest
 
@@ -13,8 +12,6 @@ from support.replicas import linked
 from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.slow]
-PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
-needs_previous = pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy")
 
 
 def switch(nodes: list[harness.Node], mode: str) -> None:
@@ -165,37 +162,3 @@ def test_a_node_that_claims_slots_of_the_cluster_cannot_join(make_node: MakeNode
     stranger.call("CLUSTER", "MEET", "127.0.0.1", replica.port)
     await_that(lambda: stranger.node_id() in primary.call("CLUSTER", "NODES").decode())
     await_that(lambda: stranger.cluster_info()["cluster_state"] == "ok")
-
-
-@pytest.mark.legacy
-@needs_previous
-def test_an_earlier_release_delays_the_mode_and_is_then_refused(make_node: MakeNode) -> None:
-    old = make_node(binary=PREVIOUS, appendonly="yes").start()
-    nodes = [make_node(appendonly="yes") for _ in range(2)] + [old]
-    clusters.form(nodes)
-    for node in nodes[:2]:
-        node.call("CONFIG", "SET", "write-commit", "quorum")
-    await_that(lambda: "must be upgraded" in field(nodes[0], "waiting_for"))
-    old.terminate()
-    old.binary = harness.BINARY
-    old.start()
-    switch(nodes, "quorum")
-
-    stranger = make_node(binary=PREVIOUS).start()
-    stranger.call("CLUSTER", "MEET", "127.0.0.1", nodes[0].port)
-    await_that(lambda: "upgrade it, then it can join" in nodes[0].log_text())
-    assert process.holds_for(lambda: stranger.node_id() not in harness.slots_by_node(nodes[0]), 0.5)
-
-    def roll_back() -> None:
-        old.terminate()
-        old.binary = str(PREVIOUS)
-        old.directives["write_commit"] = "memory"
-        old.launch()
-
-    roll_back()
-    assert old.wait() == 2
-    old.binary = harness.BINARY
-    old.start()
-    switch(nodes, "memory")
-    roll_back()
-    old.await_start().await_state("ok")

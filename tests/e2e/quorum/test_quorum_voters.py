@@ -1,6 +1,5 @@
 """write-commit quorum: the voters that all shards share, and what survives the loss of nodes."""
 
-import os
 import signal
 from typing import Any
 
@@ -9,13 +8,10 @@ import pytest
 import process
 from conftest import skein_only
 from support import clusters, harness
-from support.quorum import (SAFE_NODE_TIMEOUT, SETTINGS, MakeNode, await_in_sync, await_value, await_voters,
-                            await_writable, field, form)
-from support.replicas import linked
+from support.quorum import SAFE_NODE_TIMEOUT, SETTINGS, MakeNode, await_in_sync, await_value, await_voters, field, form
 from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.slow]
-PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 KEYS = "bca"  # one for each of three shards
 
 
@@ -82,32 +78,3 @@ def test_a_paused_replica_is_not_awaited_again_by_a_shard_without_writes(make_no
     await_in_sync(primary)
     number = field(primary, "configuration")
     assert process.holds_for(lambda: primary.call("GET", "b") is None and field(primary, "configuration") == number, 2)
-
-
-@pytest.mark.legacy_0_2
-@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy-0.2")
-def test_shards_share_their_voters_after_an_upgrade_and_can_be_rolled_back(make_node: MakeNode) -> None:
-    nodes = three_shards(make_node, "11111111", binary=PREVIOUS, cluster_node_timeout=5000)
-
-    def restart(binary: str, *indexes: int) -> None:
-        for index in indexes:
-            node = nodes[index]
-            assert node.terminate() == 0
-            node.binary = binary
-            node.start()
-            if index < 6:
-                await_that(lambda: linked(node))  # noqa: B023
-                await_in_sync(node, nodes[(index + 3) % 6])
-            clusters.await_whole(nodes)
-
-    restart(harness.BINARY, 3, 4, 5, 0, 1, 2, 6)
-    await_voters(nodes[:6], 5)
-    restart(harness.BINARY, 7)
-    await_voters(nodes[:6], 7)
-    restart(str(PREVIOUS), 0)
-    await_voters(nodes[:6], 5)
-    restart(str(PREVIOUS), 1, 2, 3, 4, 5, 6, 7)
-    nodes[0].kill()
-    for node, key in zip((nodes[3], nodes[1], nodes[2]), KEYS):
-        await_value(node, key, b"kept")
-    await_writable(nodes[3])

@@ -14,7 +14,7 @@ from support.waits import await_that
 
 pytestmark = skein_only
 HOUR = 3600
-REQUESTS = {"skein": ("LOGSYNC", 5, "a" * 40, "-", 7000, "0/1", 16, "part", 0, "-"), "redis": ("PSYNC", "?", -1)}
+REQUESTS = {"skein": ("LOGSYNC", 8, "a" * 40, "-", 7000, "0/1", 16, "part", 0, "-"), "redis": ("PSYNC", "?", -1)}
 
 
 @pytest.fixture

@@ -271,7 +271,6 @@ def test_an_online_replica_counts_for_min_replicas_to_write(make_node: Make, com
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_2
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
 def test_the_previous_release_follows_and_opens_the_files(make_node: Make, appendonly: str) -> None:
@@ -286,7 +285,6 @@ def test_the_previous_release_follows_and_opens_the_files(make_node: Make, appen
     assert full_syncs(primary) == 0
     primary.binary, replica.binary = replica.binary, primary.binary
     primary.directives["appendonly"] = appendonly
-    # First, because a released node exits with code 1 if a full synchronization starts during its final save.
     assert replica.terminate() == 0
     restart(primary)
     replica.start()

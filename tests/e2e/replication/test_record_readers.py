@@ -14,7 +14,7 @@ from support.replicas import follow
 from support.waits import await_that
 
 pytestmark = skein_only
-REQUESTS = {"replica": "LOGSYNC 5 %s - 7000 0/1 16 part 0 -" % ("a" * 40), "sync": "SYNC",
+REQUESTS = {"replica": "LOGSYNC 8 %s - 7000 0/1 16 part 0 -" % ("a" * 40), "sync": "SYNC",
             "feed": "CHANGEFEED 1 SNAPSHOT"}
 MEGABYTE = 1 << 20
 

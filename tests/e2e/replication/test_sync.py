@@ -144,6 +144,6 @@ def test_all_replication_traffic_is_counted(make_node: Make) -> None:
 
 
 def test_an_impossible_position_gets_a_full_synchronization(make_node: Make) -> None:
-    request = "LOGSYNC 6 %s - 1 0/1 16 whole %d -" % ("a" * 40, 2**64 - 1)
+    request = "LOGSYNC 8 %s - 1 0/1 16 whole %d -" % ("a" * 40, 2**64 - 1)
     with ask(make_node(cluster_enabled="no", appendonly="yes").start(), *request.split()) as stream:
         assert stream.readline().startswith(b"+FULL ")

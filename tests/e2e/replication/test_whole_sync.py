@@ -44,7 +44,7 @@ def test_redis_loads_the_file_of_redis_cli(make_node: Factory, tmp_path: pathlib
         assert content([redis], 1) == whole_content([node], 1)
 
 
-def test_the_backup_of_an_older_skein_admin_is_refused(make_node: Factory) -> None:
+def test_a_backup_without_a_capability_is_refused(make_node: Factory) -> None:
     """That tool would leave out the keys whose names hash to the slots of other nodes."""
     node = databases.alone(make_node)
     make_whole(node, 1)

@@ -180,7 +180,6 @@ def test_a_replica_that_shuts_down_is_not_waited_for(make_node: Callable[..., ha
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy
 @pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only upgrade")
 @pytest.mark.parametrize("stops_as", ["replica", "primary", "primary with a client"])
 def test_a_node_of_the_last_release_that_shuts_down_is_not_waited_for(make_node: Callable[..., harness.Node],

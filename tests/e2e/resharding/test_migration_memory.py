@@ -1,7 +1,6 @@
 """No slot migration causes eviction or OOM unless the operator allows it, and one that stalls says what it needs."""
 
 import json
-import os
 import signal
 import urllib.request
 from collections.abc import Callable, Iterable
@@ -24,7 +23,6 @@ CONSENT = "cluster-slot-migration-allow-eviction"
 SMALL = {"maxmemory": "8mb", "maxmemory_policy": "allkeys-lru", "repl_backlog_size": "64kb", "storage_shards": 2,
          "appendonly": "no", "hz": 100, "cluster_node_timeout": 15000}
 LAST = harness.SLOTS - 1
-PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
 
 
 def at(node: harness.Node) -> str:
@@ -166,21 +164,6 @@ def test_migrate_leaves_keys_that_do_not_fit_on_the_source(make_cluster: Factory
     target.call("CONFIG", "SET", CONSENT, "yes")
     harness.run(["redis-cli", "--cluster", "fix", at(source), "--cluster-yes"])
     assert stored(source, [0]) == 0
-
-
-@pytest.mark.legacy_0_3
-@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
-def test_a_source_that_announces_no_size_is_stopped_in_time(make_node: Factory) -> None:
-    old, new = nodes = [make_node(binary=PREVIOUS, **SMALL).start(), make_node(**SMALL).start()]
-    clusters.form(nodes)
-    put(old, range(100), 400)
-    fill(new, 500)
-    refusal(old, new, 0, 99)
-    await_that(lambda: stored(new, range(100)) == 0)
-    move(old, new, 0, 29)
-    move(new, old, 0, 29)
-    assert new.call("CLUSTER", "SETSLOT", 0, "IMPORTING", old.node_id()) == b"OK"
-    assert (keys(*nodes), evicted(*nodes)) == (900, 0)
 
 
 # ---- Caches that are always full

@@ -206,7 +206,6 @@ def test_setslot_waits_for_a_connected_replica(make_node: Make) -> None:
 
 
 @pytest.mark.upgrade
-@pytest.mark.legacy_0_3
 @pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="needs the previous release")
 @pytest.mark.parametrize("old", [("second",), ("source", "target"), ("source-replica", "target-replica")], ids="+".join)
 def test_with_the_previous_release(make_node: Make, old: tuple[str, ...]) -> None:
@@ -214,9 +213,5 @@ def test_with_the_previous_release(make_node: Make, old: tuple[str, ...]) -> Non
     reshard.move_half()
     reshard.fail_over([reshard.source], crash=False)
     reshard.fail_over([reshard.target], crash=False)
-    if old == ("second",):
-        reshard.check_open()
-    if "source-replica" in old:  # 0.3.0 inherits no mark
-        clusters.await_whole(reshard.nodes)
-        reshard.target[0].call("CLUSTER", "SETSLOT", 0, "IMPORTING", reshard.source[0].node_id())
+    reshard.check_open()
     reshard.finish()

@@ -8,7 +8,6 @@ import pytest
 
 import launcher
 import peers
-import resp
 from conftest import skein_only
 from support import clusters, harness, replicas, unsharded
 from support.admin_tool import Factory, admin, admin_json, at
@@ -18,9 +17,6 @@ from support.waits import await_that
 
 pytestmark = skein_only
 TOOL = os.environ.get("SKEIN_AOF") or harness.ROOT / "bazel-bin" / "ops" / "skein-aof"
-PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE", "")
-PREVIOUS_ADMIN = pathlib.Path(PREVIOUS).parent / "skein-admin"
-needs_previous = pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
 
 
 def create(node: harness.Node, name: str, field: str = "color") -> None:
@@ -214,45 +210,3 @@ def test_an_import_copies_them(make_node: Factory) -> None:
     said = admin("import", at(source), at(target), "--replace", "--cutover", "--cutover-timeout", 20000)
     assert "other clients have written" not in said
     assert indexes(target) == {"a", "b"}
-
-
-@pytest.mark.upgrade
-@needs_previous
-def test_an_older_replica_is_never_sent_one(make_node: Factory) -> None:
-    primary, older = standalone(make_node, appendonly="yes"), standalone(make_node, binary=PREVIOUS)
-    define(primary, "early")
-    older.call("REPLICAOF", "127.0.0.1", primary.port)
-    await_that(lambda: "cannot load the primary's search indexes" in older.log_text())
-    primary.call("FT.DROPINDEX", "early")
-    await_copy(primary, older)
-    with pytest.raises(resp.Error, match="older"):
-        create(primary, "late")
-    primary.call("FLUSHALL")
-    await_that(lambda: older.call("DBSIZE") == 0)
-    assert primary.info("stats")["sync_full"] == "1"
-
-
-@pytest.mark.upgrade
-@needs_previous
-def test_a_rollback_needs_an_aof_without_them(make_node: Factory) -> None:
-    node = standalone(make_node, appendonly="yes")
-    define(node, "based")
-    rewrite(node)
-    node.terminate()
-    older = make_node(node.folder.name, binary=PREVIOUS, cluster_enabled="no", appendonly="yes")
-    refused = harness.run(older.command(), check=False)
-    assert refused.returncode != 0
-    assert "search indexes need Skein 0.5.0" in refused.stdout + older.log_text()
-    node.start().call("FT.DROPINDEX", "based")
-    rewrite(node)
-    node.terminate()
-    assert older.start().call("EXISTS", "based:1")
-
-
-@pytest.mark.upgrade
-@pytest.mark.skipif(not PREVIOUS_ADMIN.is_file(), reason="SKEIN_PREVIOUS_NODE has no skein-admin beside it")
-def test_an_older_tool_takes_no_backup_without_them(make_node: Factory, tmp_path: pathlib.Path) -> None:
-    node = standalone(make_node)
-    define(node, "kept")
-    refused = harness.run([PREVIOUS_ADMIN, "backup", at(node), tmp_path / "backup"], check=False)
-    assert refused.returncode != 0 and "this node has search indexes" in refused.stdout

@@ -20,7 +20,6 @@ TWO_LOOPS = {"client_loops": 2}
 SECRET = "0123456789abcdef" * 2
 REQUEST = "LOGSYNC GRAPH %s " % ("a" * 40)
 START = 2**32 - 1
-PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE", "")
 TOOL = os.environ.get("SKEIN_AOF") or harness.ROOT / "bazel-bin" / "ops" / "skein-aof"
 
 
@@ -207,13 +206,11 @@ def test_members_of_a_cluster_restore_graphs(make_node: Factory, sharded: bool) 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("binary", [None, pytest.param(PREVIOUS, id="previous", marks=[
-    pytest.mark.upgrade, pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")])])
-def test_a_folder_with_only_graphs_counts_as_empty(make_node: Factory, binary: str | None) -> None:
-    old, new = build(make_node(**LOGGED).start()), make_node(binary=binary, **LOGGED)
+def test_a_folder_with_only_graphs_counts_as_empty(make_node: Factory) -> None:
+    old, new = build(make_node(**LOGGED).start()), make_node(**LOGGED)
     assert old.terminate() == 0
     assert "search-graphs" not in harness.run([TOOL, "verify", old.folder]).stdout
     new.folder.mkdir(parents=True, exist_ok=True)
     (old.folder / "search-graphs").rename(new.folder / "search-graphs")
     assert new.start().call("DBSIZE") == 0
-    assert len(files(new)) == (1 if binary else 0)
+    assert not files(new)

@@ -143,23 +143,19 @@ def test_the_steps_of_the_refusal_enable_search(make_cluster: Factory) -> None:
 
 @pytest.mark.upgrade
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
-def test_search_is_refused_until_the_last_node_is_upgraded(make_node: Factory) -> None:
+def test_indexes_survive_an_upgrade_and_a_rollback(make_node: Factory) -> None:
     nodes = clusters.form([make_node(binary=PREVIOUS, appendonly="yes", cluster_node_timeout=15000, **SHARED)
                            for _ in range(3)], "PPS")
     await_status(nodes, state="active")
-    for done, node in enumerate(nodes):
-        for upgraded in nodes[:done]:
-            for command in "FT.CREATE i SCHEMA f TAG", "FT.SEARCH i *":
-                assert "needs Skein 0.5.0 on all nodes: upgrade 127.0.0.1:" in error(upgraded, command)
-            assert not lists_search(upgraded)
-        node.terminate()
-        node.binary = harness.BINARY
-        node.start()
-        clusters.await_whole(nodes)
     await_names(nodes)
     define(nodes[:2], "i")
-    check(nodes, "i")
-    assert all(map(lists_search, nodes))
+    for binary in (harness.BINARY, PREVIOUS):
+        for node in nodes:
+            assert node.terminate() == 0
+            node.binary = binary
+            node.start()
+            clusters.await_whole(nodes)
+            check(nodes, "i")
 
 
 @pytest.mark.slow

@@ -13,7 +13,7 @@ from support.waits import await_that
 pytestmark = skein_only
 
 SECRET, OTHER = "correct-horse-battery-staple", "another-secret-of-some-length"
-LOGSYNC = ("LOGSYNC", 1, "a" * 40, "-", 7000, "0/1", 16, "part", 0, "-")
+LOGSYNC = ("LOGSYNC", 8, "a" * 40, "-", 7000, "0/1", 16, "part", 0, "-")
 
 
 def node(make_node, secret, **directives):

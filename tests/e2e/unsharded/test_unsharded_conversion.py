@@ -1,6 +1,5 @@
 """Existing data becomes an unsharded cluster, and nodes that disagree on cluster-sharding stay apart."""
 
-import os
 import pathlib
 import shutil
 from typing import Any
@@ -15,10 +14,6 @@ from support.unsharded import MODES, replies
 from support.waits import await_that, happens_within
 
 pytestmark = skein_only
-PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
-NEEDS_PREVIOUS = [pytest.mark.legacy, pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")]
-BINARIES = pytest.mark.parametrize("binary", [None, pytest.param(PREVIOUS, marks=NEEDS_PREVIOUS)],
-                                   ids=["current", "previous"])
 
 
 def standalone(node: harness.Node, **directives: Any) -> harness.Node:
@@ -164,17 +159,15 @@ def test_a_node_that_comes_too_late_keeps_its_data(make_node: MakeNode) -> None:
 
 
 @pytest.mark.slow
-@BINARIES
 @pytest.mark.parametrize("secret", [{}, {"cluster_secret": "0123456789abcdef" * 2}], ids=["open", "secret"])
 @pytest.mark.parametrize("owner", [0, 1], ids=["unsharded-has-data", "sharded-has-data"])
-def test_nodes_that_disagree_stay_apart(make_node: MakeNode, binary: str | None, secret: dict[str, str],
-                                        owner: int) -> None:
-    ours, theirs = nodes = start([make_node(cluster_sharding="no", **secret), make_node(binary=binary, **secret)])
+def test_nodes_that_disagree_stay_apart(make_node: MakeNode, secret: dict[str, str], owner: int) -> None:
+    ours, theirs = nodes = start([make_node(cluster_sharding="no", **secret), make_node(**secret)])
     nodes[owner].take_all_slots()
     doctor.write_keys(nodes[owner])
     ours.call("CLUSTER", "MEET", "127.0.0.1", theirs.port)
-    witness, reason = (ours, "peer-is-sharded") if binary else (theirs, "peer-is-unsharded")
-    await_that(lambda: reason in str(witness.call("CLUSTER", "EVENTS")) and "cluster-sharding" in ours.log_text(),
+    await_that(lambda: "peer-is-unsharded" in str(theirs.call("CLUSTER", "EVENTS"))
+               and "cluster-sharding" in ours.log_text(),
                lambda: quorum.logs(nodes))
     theirs.call("CLUSTER", "MEET", "127.0.0.1", ours.port)
     await_that(lambda: all(node.cluster_info()["cluster_known_nodes"] == "1" for node in nodes))
@@ -184,23 +177,20 @@ def test_nodes_that_disagree_stay_apart(make_node: MakeNode, binary: str | None,
     # The node that has been refused joins once its setting is corrected.
     if owner == 0:
         theirs.kill()
-        theirs.binary, theirs.directives["cluster_sharding"] = harness.BINARY, "no"
+        theirs.directives["cluster_sharding"] = "no"
         clusters.meet(theirs.start(), ours)
 
 
 @pytest.mark.slow
-@BINARIES
 @pytest.mark.parametrize("was_unsharded", [False, True])
-def test_a_restart_with_the_other_setting_is_refused(make_node: MakeNode, binary: str | None,
-                                                     was_unsharded: bool) -> None:
+def test_a_restart_with_the_other_setting_is_refused(make_node: MakeNode, was_unsharded: bool) -> None:
     common = {"name": "node", "appendonly": "yes", "cluster_bootstrap": "yes", "storage_shards": 1}
-    both = [make_node(binary=binary, **common), make_node(cluster_sharding="no", **common)]
+    both = [make_node(**common), make_node(cluster_sharding="no", **common)]
     node, changed = reversed(both) if was_unsharded else both
     doctor.write_keys(node.start())
     node.kill()
     before = files(node)
-    reason = "newer Skein" if binary and was_unsharded else "belongs to a cluster with 'cluster-sharding"
-    assert reason in refusal(changed)
+    assert "belongs to a cluster with 'cluster-sharding" in refusal(changed)
     assert files(node) == before
     doctor.expect_keys(node.start())
 

@@ -44,9 +44,6 @@
 {{- if or (eq 0 (int $values.replicasPerPrimary)) (lt $pods 3) }}
 {{- fail "\n\nwriteCommit: quorum-memory needs a replica for each primary and at least three pods, because a shard must fail over whenever its primary restarts: raise replicasPerPrimary" }}
 {{- end }}
-{{- if regexMatch "^v?0[.][0-4][.]" (toString $values.image.tag) }}
-{{- fail (printf "\n\nwriteCommit: quorum-memory needs an image of 0.5.0 or later, but image.tag is %s. Upgrade the image first" $values.image.tag) }}
-{{- end }}
 {{- end }}
 {{- if and $values.updateZone (not (has $values.updateZone $values.zones)) (not (and $values.witness.enabled (eq $values.updateZone "witness"))) }}
 {{- fail (printf "\n\nupdateZone: %s is none of the zones (%s)" $values.updateZone (join ", " $values.zones)) }}
@@ -68,8 +65,8 @@
 {{- fail (printf "\n\nthe StatefulSet's name %s has %d characters, and Kubernetes takes 52: choose a shorter release name or fullnameOverride" $set (len $set)) }}
 {{- end }}
 {{- end }}
-{{- if regexMatch "^v?0[.]1[.][0-9]+$" (toString $values.image.tag) }}
-{{- fail (printf "\n\nimage.tag: this chart runs skein-admin, which the image %s lacks. Upgrade both together: set image.tag to \"\", or to %s or later" $values.image.tag .Chart.AppVersion) }}
+{{- if regexMatch "^v?0[.][0-4][.]" (toString $values.image.tag) }}
+{{- fail (printf "\n\nimage.tag: this chart needs an image of 0.5.0 or later, not %s. Upgrade the chart and the image to 0.5.0 first, and then to %s" $values.image.tag .Chart.AppVersion) }}
 {{- end }}
 {{- if and ($values.resources.requests).memory ($values.resources.limits).memory }}
 {{- $request := include "skein.bytes" (list "resources.requests.memory" $values.resources.requests.memory) | int64 }}
@@ -128,9 +125,7 @@
 {{/* Values that would otherwise be ignored, or break the selectors. */}}
 {{- define "skein.checkAccess" -}}
 {{- if and (or .Values.https.enabled .Values.metrics.podMonitor.https) (not (include "skein.https" .)) }}
-{{- fail "\n\nhttps: needs tls.enabled=true and an image of 0.4.0 or later; metrics.podMonitor.https also needs https.enabled" }}
-{{- else if and (eq (toString .Values.https.plainLogins) "false") (include "skein.oldImage" .) }}
-{{- fail "\n\nhttps.plainLogins: needs an image of 0.4.0 or later" }}
+{{- fail "\n\nhttps: needs tls.enabled=true; metrics.podMonitor.https also needs https.enabled" }}
 {{- end }}
 {{- range $name, $service := pick .Values "service" "readService" "proxy" "external" }}
 {{- if and $service.loadBalancerSourceRanges (eq (toString $service.type) "NodePort") }}

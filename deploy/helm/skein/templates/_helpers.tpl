@@ -35,14 +35,9 @@ replaces the default size.
 {{ if lookup "v1" "Pod" .Release.Namespace "" }}true{{ end }}
 {{- end }}
 
-{{/* "true" or nothing: whether the image's tag is a version before 0.4.0. */}}
-{{- define "skein.oldImage" -}}
-{{ if regexMatch "^0\\.[0-3]\\." (toString .Values.image.tag) }}true{{ end }}
-{{- end }}
-
-{{/* "true" or nothing: whether the release has the controller, which images before 0.5.0 lack. */}}
+{{/* "true" or nothing: whether the release has the controller. */}}
 {{- define "skein.controlled" -}}
-{{ if and .Values.rollout.guarded (not (regexMatch "^v?0[.][0-4][.]" (toString .Values.image.tag))) }}true{{ end }}
+{{ if .Values.rollout.guarded }}true{{ end }}
 {{- end }}
 
 {{/* "true" or nothing: whether a pod that is removed waits until the controller has drained it. */}}
@@ -65,7 +60,7 @@ Plain `helm template` does neither. kubectl would run all hooks at once, and fai
 
 {{/* Not empty if the nodes have an https-port. */}}
 {{- define "skein.https" -}}
-{{ if and .Values.tls.enabled (ne (toString .Values.https.enabled) "false") (not (include "skein.oldImage" .)) }}true{{ end }}
+{{ if and .Values.tls.enabled (ne (toString .Values.https.enabled) "false") }}true{{ end }}
 {{- end }}
 
 {{/* Not empty if there is a Service for reads. */}}
@@ -75,7 +70,7 @@ Plain `helm template` does neither. kubectl would run all hooks at once, and fai
 
 {{/* Not empty if the nodes have a proxy-port. */}}
 {{- define "skein.proxy" -}}
-{{ if and .Values.sharding .Values.proxy.enabled (not (include "skein.oldImage" .)) }}true{{ end }}
+{{ if and .Values.sharding .Values.proxy.enabled }}true{{ end }}
 {{- end }}
 
 {{/* The number of pods that hold data. */}}

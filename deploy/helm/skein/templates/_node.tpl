@@ -65,8 +65,6 @@ spec:
         - --cluster-announce-ip=$(POD_IP)
         - --cluster-announce-hostname=$(POD_NAME).{{ include "skein.nodes" . }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
         - --cluster-announce-human-nodename=$(POD_NAME)
-        {{- /* Not in the ConfigMap, which pods of 0.3.0 read too during an upgrade. */}}
-        {{- if not (include "skein.oldImage" .) }}
         - --cluster-announce-machine=$(NODE_NAME)
         {{- if include "skein.proxy" . }}
         - --proxy-port=6380
@@ -76,12 +74,11 @@ spec:
         {{- end }}
         {{- if eq (toString .Values.https.plainLogins) "false" }}
         - --http-plain-logins=no
-        {{- else if and .Values.https.plainLogins .Values.tls.enabled (not (include "skein.oldImage" .)) }}
+        {{- else if and .Values.https.plainLogins .Values.tls.enabled }}
         - --http-plain-logins=yes
         {{- end }}
         {{- if and (hasPrefix "quorum" .Values.writeCommit) (include "skein.quorumTimeout" . | int) }}
         - --cluster-quorum-timeout={{ include "skein.quorumTimeout" . }}
-        {{- end }}
         {{- end }}
         {{- with $zone }}
         - --availability-zone={{ . }}
@@ -93,7 +90,7 @@ spec:
         {{- if and (not .Values.persistence.enabled) .Values.formCluster (not (hasKey .Values.config "cluster-replace-lost-shards")) }}
         - --cluster-replace-lost-shards=yes
         {{- end }}
-        {{- if and .Values.metrics.alerts.enabled (not (regexMatch "^v?0[.][0-4][.]" (toString .Values.image.tag))) }}
+        {{- if .Values.metrics.alerts.enabled }}
         {{- if and .Values.backup.schedule (not (hasKey .Values.config "backup-max-age")) }}
         - --backup-max-age={{ .Values.backup.maxAgeHours | default 26 | mul 3600 }}
         {{- end }}

@@ -22,13 +22,6 @@ data:
     {{- end }}
 {{- end }}
 {{- end }}
-{{- /* Pods of chart 0.1.0 run this script until they are replaced. */}}
-{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "skein.name" .) }}
-{{- with dig "data" "reload.sh" "" $live }}
-{{- if or (dig "metadata" "labels" "helm.sh/chart" "" $live | hasPrefix (print $.Chart.Name "-0.1.")) (include "skein.updating" $) }}
-  reload.sh: {{ toJson . }}
-{{- end }}
-{{- end }}
 ---
 # Kubernetes refuses a change of these values, also where the chart cannot look at the installed release. Argo CD applies
 # this object first, and then stops.

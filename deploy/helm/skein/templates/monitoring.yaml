@@ -32,14 +32,6 @@ spec:
 {{- $ignored = print $ignored "|no-replica|one-in-sync-copy|too-few-voters|single-point-of-failure" }}
 {{- end }}
 {{- $rules := .Files.Get "files/alerts.yaml" | replace "IGNORED_RISKS" $ignored }}
-{{- /* The doctor of these images does not check backups. */}}
-{{- $old := regexMatch "^v?0[.][0-4][.]" (toString .Values.image.tag) }}
-{{- if and $old .Values.backup.schedule }}
-{{- $rules = print $rules (.Files.Get "files/backup-alerts.yaml" | replace "HOURS" (.Values.backup.maxAgeHours | default 26 | toString)) }}
-{{- end }}
-{{- if and $old .Values.backup.follow }}
-{{- $rules = print $rules (.Files.Get "files/follower-alerts.yaml" | replace "MAX_LAG" (.Values.backup.maxLagSeconds | default 60 | int | toString)) }}
-{{- end }}
 {{- $limit := "redis_total_system_memory_bytes{SERIES}" }}
 {{- with (.Values.resources.limits).memory }}{{ $limit = include "skein.bytes" (list "resources.limits.memory" .) }}{{ end }}
 ---

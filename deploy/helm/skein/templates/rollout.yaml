@@ -1,9 +1,8 @@
 {{- include "skein.normalize" . }}
-{{- if .Values.rollout.guarded }}
+{{- if include "skein.controlled" . }}
 {{- $name := printf "%s-rollout" (include "skein.name" .) }}
 {{- $args := list "roll" (print "--selector=" (include "skein.selectorText" .)) }}
 {{- with .Values.updateZone }}{{ $args = append $args (printf "--only=%s" (include "skein.set" (list $ .))) }}{{ end }}
-{{- $controlled := include "skein.controlled" . }}
 {{- $controller := printf "%s-controller" (include "skein.name" .) }}
 {{- $generated := include "skein.generatedKeys" . | fromJsonArray }}
 apiVersion: v1
@@ -25,7 +24,6 @@ rules:
     resources: [pods]
     resourceNames: {{ splitList " " (include "skein.podNames" .) | toJson }}
     verbs: [delete]
-  {{- if $controlled }}
   - apiGroups: [""]
     resources: [events]
     verbs: [create]
@@ -39,14 +37,12 @@ rules:
     resourceNames: [{{ include "skein.ownSecret" . }}]
     verbs: [get, patch]
   {{- end }}
-  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata: {{- include "skein.metadata" (dict "root" $ "name" $name) | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}]
-{{- if $controlled }}
 {{- $args = concat $args (list (print "--watch=" (include "skein.checksum" .)) (printf "--batch-size=%d" (dig "batchSize" 1 .Values.rollout | int))
       (printf "--stop-timeout=%d" (int .Values.terminationGracePeriodSeconds))) }}
 {{- if include "skein.scales" . }}
@@ -67,26 +63,17 @@ spec:
   selector:
     matchLabels: {{- include "skein.taskLabels" (list . "controller") | nindent 6 }}
   template: {{- include "skein.adminPod" (dict "root" . "task" "controller" "args" $args "account" $name "generates" $generated) | nindent 4 }}
-{{- $args = list "await" (print "--name=" $controller) }}
-{{- end }}
-{{- $events := "post-rollback" }}
-{{- if or $controlled .Release.IsUpgrade }}
-{{- $events = "post-upgrade,post-rollback" }}
-{{- else if and (or .Values.zones .Values.witness.enabled) (le (len (.Values.zones | default list)) 1) (include "skein.connected" .) }}
-{{- /* These are installed with partitions, which a rollback to this revision needs. The Job removes them. */}}
-{{- $events = "post-install,post-rollback" }}
-{{- end }}
 {{- if include "skein.hooks" . }}
 ---
-# Makes an upgrade wait for the controller. With an image that has none, this Job restarts the outdated pods.
+# Makes an upgrade wait for the controller.
 apiVersion: batch/v1
 kind: Job
-metadata: {{- include "skein.hookMetadata" (list . "rollout" $events) | nindent 2 }}
+metadata: {{- include "skein.hookMetadata" (list . "rollout" "post-upgrade,post-rollback") | nindent 2 }}
 spec:
   backoffLimit: 6
   activeDeadlineSeconds: 86400
   ttlSecondsAfterFinished: 86400
-  template: {{- include "skein.adminPod" (dict "root" . "task" "rollout" "args" $args "account" $name) | nindent 4 }}
+  template: {{- include "skein.adminPod" (dict "root" . "task" "rollout" "args" (list "await" (print "--name=" $controller)) "account" $name) | nindent 4 }}
 {{- end }}
 {{- end }}
 {{- if include "skein.drains" . }}

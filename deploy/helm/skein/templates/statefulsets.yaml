@@ -19,8 +19,8 @@ spec:
     # The controller restarts the pods.
     type: OnDelete
     {{- else }}
-    {{- /* A server-side apply cannot remove a partition that an earlier chart's Job has left. The controller does that. */}}
-    {{- $held := or $controlled (and .Release.IsUpgrade .Values.rollout.guarded) (and $set.group (ne $set.group .Values.updateZone)) }}
+    {{- /* A server-side apply cannot remove a partition that the StatefulSet already has. The controller does that. */}}
+    {{- $held := or $controlled (and $set.group (ne $set.group .Values.updateZone)) }}
     type: RollingUpdate
     # Kubernetes restarts only the pods from this ordinal on.
     rollingUpdate: {partition: {{ empty $held | ternary 0 $pods }}}

@@ -13,7 +13,7 @@ from scene import Scene
 from targets.relay import Relay
 
 KIND = "recovery"
-_MAX_VOTERS = (5, 11)  # in earlier releases, and now
+_MAX_VOTERS = 11
 
 
 def recovery_fault(name: str, about: str, act: Callable[..., str], gone: Gone = Gone.UNCOMMON,
@@ -63,7 +63,7 @@ def _voters(scene: Scene, primary: Node) -> list[Node]:
     def appointed() -> bool:
         ids = primary.cluster_info()["cluster_quorum_voter_nodes"]
         voters[:] = [node for node in fleet.nodes if node.id in ids]
-        return len(voters) in [min(limit, (len(fleet.nodes) - 1) | 1) for limit in _MAX_VOTERS]
+        return len(voters) == min(_MAX_VOTERS, (len(fleet.nodes) - 1) | 1)
     await_true(appointed, fleet.patience, "the shard of %s has too few voters" % primary)
     return voters
 

@@ -23,7 +23,6 @@ from production.admin import last_line
 from production.cluster import new_password
 from production.load import PREFIX
 from production.plugins import Check
-from production.site import is_release_0_4
 from production.stage import Stage
 from production.whole_load import DATABASE
 
@@ -99,22 +98,19 @@ class Changes(Check):
         self._file, self._log = setup.folder / "mirror.pickle", setup.folder / "mirror.log"
         self._password, self._stop = new_password(), threading.Event()
         self._found: list[Finding] = []
-        self._possible = not is_release_0_4(setup.binary)
         self._thread = threading.Thread(target=self._supervise)
-        if self._possible:
-            stage.site.admin.on(stage.cluster.members[0], "acl", "setuser", USER, "on", ">" + self._password, *RULES)
-            await_true(lambda: all(node.call("ACL", "GETUSER", USER) for node in stage.cluster.members),
-                       stage.fleet.patience, "a new user does not reach every node")
-            self._thread.start()
+        stage.site.admin.on(stage.cluster.members[0], "acl", "setuser", USER, "on", ">" + self._password, *RULES)
+        await_true(lambda: all(node.call("ACL", "GETUSER", USER) for node in stage.cluster.members),
+                   stage.fleet.patience, "a new user does not reach every node")
+        self._thread.start()
 
     def close(self) -> None:
         self._stop.set()
-        if self._possible:
-            self._thread.join()
+        self._thread.join()
 
     def judge(self, patience: float) -> list[Finding]:
         self.close()
-        if not patience or not self._possible:
+        if not patience:
             return self._found
         deadline = time.monotonic() + patience
         # A write whose client has given up can still take effect between the two sides of a comparison.

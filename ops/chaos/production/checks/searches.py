@@ -6,15 +6,12 @@ import process
 from judge.history import Finding, Verdict
 from judge.search import FAILS
 from production.plugins import Check
-from production.site import is_release_0_4
 
 
 class Searches(Check):
     timed = (FAILS,)
 
     def after_step(self) -> list[Finding]:
-        if any(is_release_0_4(binary) for binary in {node.binary for node in self.stage.cluster.members}):
-            return []
         began, load = time.monotonic(), self.stage.load.searching
         if process.wait_until(lambda: load.answered(began), self.stage.fleet.patience, 0.1):
             return []

@@ -10,7 +10,6 @@ from judge.history import Finding
 from production.checks.changes import Keys, stored_in, stored_keys
 from production.cluster import new_password
 from production.plugins import Check
-from production.site import is_release_0_4
 from production.stage import Stage
 from standby.regions import Program, addresses
 
@@ -38,14 +37,14 @@ class Standby(Check):
     def __init__(self, stage: Stage) -> None:
         super().__init__(stage)
         with contextlib.ExitStack() as stack:
-            self._region = None if is_release_0_4(stage.site.setup.first_binary) else self._open(stack)
+            self._region = self._open(stack)
             self._stack = stack.pop_all()
 
     def close(self) -> None:
         self._stack.close()
 
     def judge(self, patience: float) -> list[Finding]:
-        if self._region is None or not patience:
+        if not patience:
             return []
         # The link waits for half a minute before it gives up on a shard that has been emptied and stopped.
         began, node, link = time.monotonic(), self._region.node, self._region.link

@@ -7,8 +7,7 @@ from production.stage import Stage
 @step(OPERATOR)
 def toggle_slot_locks(stage: Stage) -> str:
     """Switches slot-locks off and on three times on every node."""
-    # Earlier releases lack the directive.
-    settings = {node: found for node in stage.cluster.members if (found := node.call("CONFIG", "GET", "slot-locks"))}
+    settings = {node: node.call("CONFIG", "GET", "slot-locks") for node in stage.cluster.members}
     for value in 3 * ("no", "yes"):
         stage.note("set slot-locks to " + value)
         for node in settings:

@@ -1,4 +1,4 @@
-"""Makes nodes take each other for a later release, by rewriting their bus frames (bus/link/PROTOCOL.md)."""
+"""Makes nodes take each other for another release, by rewriting their bus frames (bus/link/PROTOCOL.md)."""
 
 import functools
 import itertools
@@ -12,7 +12,7 @@ from targets.tcp_proxy import Chunks, Filters, Link, TcpProxy
 HEADER, TAG = 16, 16
 PUBLISH_FLAG = 2
 # Field 17 of a NodeRecord. The replacement has the same length, so no other byte of a message changes.
-SOFTWARE, LATER = re.compile(rb"\x8a\x01\x07skein \d"), b"\x8a\x01\x07skein 9"
+SOFTWARE = re.compile(rb"(?<=\x8a\x01\x07skein )\d")
 
 
 def _frames(source: socket.socket) -> Iterator[tuple[bytes, bytes]]:
@@ -24,12 +24,14 @@ def _frames(source: socket.socket) -> Iterator[tuple[bytes, bytes]]:
             yield header, payload
 
 
-class LaterRelease(TcpProxy):
-    """A proxy in front of the bus port of a node that has a cluster-secret."""
+class OtherRelease(TcpProxy):
+    """A proxy in front of the bus port of a node that has a cluster-secret. In the records that the ends in `roles`
+    send, it replaces the minor version by `minor`."""
 
-    def __init__(self, bus_port: int, secret: str) -> None:
+    def __init__(self, bus_port: int, secret: str, minor: int,
+                 roles: tuple[bytes, ...] = (b"dialler", b"acceptor")) -> None:
         self.rewritten = 0  # records, approximately
-        self._secret = secret
+        self._secret, self._minor, self._roles = secret, b"%d" % minor, roles
         super().__init__(("127.0.0.1", bus_port), self._filters)
 
     def _filters(self, link: Link) -> Filters:
@@ -51,6 +53,7 @@ class LaterRelease(TcpProxy):
                 handshake[header[5]] = payload
                 yield header + payload
                 continue
-            payload, records = SOFTWARE.subn(LATER, payload)
-            self.rewritten += records
+            if role in self._roles:
+                payload, records = SOFTWARE.subn(self._minor, payload)
+                self.rewritten += records
             yield tagged(self._frame_key(handshake, role), next(sequence), header[6], payload)
