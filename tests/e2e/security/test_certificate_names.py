@@ -3,6 +3,7 @@
 import json
 import pathlib
 import shutil
+import subprocess
 from collections.abc import Callable
 
 import pytest
@@ -89,21 +90,28 @@ def test_the_jobs_of_the_chart_accept_only_the_names_of_their_release(make: Make
         shutil.copy(site.path(original), tmp_path / "tls" / name)
     for name in "secret/password", "namespace", "token":
         (tmp_path / name).write_text("word")
-    # The job asks the outdated pod at its IP address whether it may be restarted. Its next request to the API fails.
-    answers = [{"metadata": {"name": "kv"}, "spec": {"replicas": 1, "updateStrategy": {"type": "OnDelete"}},
-                "status": {"updateRevision": "new"}},
-               {"items": [{"metadata": {"name": "kv-0"},
-                           "status": {"podIP": "127.0.0.1", "conditions": [{"type": "Ready", "status": "True"}]}}]}]
+    # The controller asks the outdated pod at its IP address whether it may be restarted.
+    stateful_set = {"metadata": {"name": "kv", "resourceVersion": "1", "annotations": {"skein/checksum": "sum"}},
+                    "spec": {"replicas": 1, "updateStrategy": {"type": "OnDelete"}},
+                    "status": {"updateRevision": "new"}}
+    pods = {"items": [{"metadata": {"name": "kv-0"},
+                       "status": {"podIP": "127.0.0.1", "conditions": [{"type": "Ready", "status": "True"}]}}]}
 
     def answer(exchange: object_store.Exchange) -> None:
-        exchange.reply(200, json.dumps(answers.pop(0)).encode()) if answers else exchange.reply(400, b"{}")
+        exchange.reply(200, json.dumps(pods if "/pods" in exchange.path else stateful_set).encode())
 
+    state = tmp_path / "state"
     with object_store.serving(answer, object_store.self_signed(tmp_path, "IP:127.0.0.1")) as port:
         monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
         monkeypatch.setenv("KUBERNETES_SERVICE_PORT", str(port))
-        said = admin("kubernetes", "roll", "--account", tmp_path, "--files", tmp_path, "--domain=nodes.invalid",
-                     "--set=kv=1", "--selector=a", "--port", node.directives["tls_port"], code=2)
-    assert got_a_password(node) == ("is not trusted" not in said) == (mounted == "pods"), said
+        words = ["kubernetes", "roll", "--account", tmp_path, "--files", tmp_path, "--folder", tmp_path, "--watch=sum",
+                 "--domain=nodes.invalid", "--set=kv=1", "--selector=a", "--port", node.directives["tls_port"]]
+        with subprocess.Popen([harness.admin_binary(), *map(str, words)]) as controller:
+            try:
+                await_that(lambda: got_a_password(node) or "is not trusted" in state.read_text(), state.read_text)
+            finally:
+                controller.kill()
+    assert got_a_password(node) == (mounted == "pods")
 
 
 def test_skein_chaos_verifies_the_name(make: Make, site: Site, tmp_path: pathlib.Path,
