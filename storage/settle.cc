@@ -9,6 +9,7 @@
 #include "storage/folder/layout.h"
 #include "storage/folder/ownership.h"
 #include "storage/import/import.h"
+#include "storage/import/live_files.h"
 #include "storage/import/same_data.h"
 
 namespace skein::storage {
@@ -124,6 +125,7 @@ absl::StatusOr<Ready> MakeReady(const DataSetOptions& options) {
   const absl::StatusOr<std::optional<ImportSource>> source = FindImport(options);
   if (!source.ok()) return source.status();
   if (source->has_value()) {
+    if (absl::Status status = CheckNoLiveRedisLog(options); !status.ok()) return status;
     if (!options.append_only && (*source)->kind == ImportSource::Kind::kRdb) return Ready{.older = (*source)->older};
     if (absl::Status status = Convert(options, **source); !status.ok()) return status;
     return Ready{.logs = true};

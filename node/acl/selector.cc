@@ -133,7 +133,6 @@ Denial Selector::Check(const CommandSpec& spec, Args argv, uint32_t db) const {
     if (const Denial denial = CheckDatabases(spec, argv, db)) return denial;
   }
   if ((spec.flags & kFlagNoAuth) == 0 && !commands_.Allows(spec, argv)) return {Reason::kCommand};
-  if ((spec.flags & kFlagAdmin) != 0 && CopiesAllKeys(spec) && !MayCopyEverything()) return {Reason::kKey};
   if ((spec.flags & kFlagPubsub) != 0) return all_channels_ ? Denial() : CheckChannels(spec, argv);
   return all_keys_ || AllowsOnlyKey(spec, argv) ? Denial() : CheckKeys(spec, argv);
 }

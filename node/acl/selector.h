@@ -41,8 +41,7 @@ class Selector {
   // Whether the selector allows reading every key of every database.
   bool ReadsEverything() const { return !databases_ && ReadsAllNames(); }
   bool ReadsSomeKeys() const;
-  // The user of a replica or an archive has no rules about keys or databases. Other rules must cover all keys.
-  bool MayCopyEverything() const { return !databases_ && (keys_.empty() || ReadsAllNames()); }
+  bool NamesKeysOrDatabases() const { return databases_ || all_keys_ || !keys_.empty(); }
   bool ReachesData() const { return all_keys_ || !keys_.empty() || commands_.BypassesKeyPatterns(); }
 
   // These return rules that reproduce the permissions.

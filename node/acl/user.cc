@@ -161,10 +161,18 @@ Denial User::Check(const CommandSpec& spec, Args argv, uint32_t db) const {
   Denial furthest;
   for (const Selector& selector : rules_.selectors) {
     const Denial denial = selector.Check(spec, argv, db);
-    if (!denial) return {};
+    if (!denial) {
+      const bool copies = (spec.flags & kFlagAdmin) != 0 && CopiesAllKeys(spec);
+      return copies && !MayCopyEverything() ? Denial{Denial::Reason::kKey} : Denial();
+    }
     furthest = std::max(furthest, denial);
   }
   return furthest;
+}
+
+bool User::MayCopyEverything() const {
+  return std::ranges::any_of(rules_.selectors, &Selector::ReadsEverything) ||
+         std::ranges::none_of(rules_.selectors, &Selector::NamesKeysOrDatabases);
 }
 
 bool User::AllowsReading(uint32_t db, std::string_view key) const {

@@ -73,6 +73,8 @@ class User {
   bool AcceptsTag(uint64_t tag) const;
   Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
+  // The user of a replica or an archive has no rules about keys or databases. Other rules must cover all keys.
+  bool MayCopyEverything() const;
   // Checks only the key and database permissions, not the allowed commands.
   bool AllowsReading(uint32_t db, std::string_view key) const;
 

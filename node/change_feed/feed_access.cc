@@ -34,7 +34,7 @@ absl::StatusOr<std::vector<Selector>> FeedAccess::Selectors(bool readable) const
     if (std::ranges::any_of(selectors, &Selector::ReadsSomeKeys)) return selectors;
     return refusal(" may read no keys; give it a key pattern such as %R~*");
   }
-  if (std::ranges::any_of(selectors, &Selector::MayCopyEverything)) return selectors;
+  if (user_->MayCopyEverything()) return selectors;
   return refusal(" may read only some keys, but this feed would send all of them");
 }
 

@@ -84,7 +84,8 @@ bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy) {
   // An AOF does not record the replication offset, so only a gross loss can be recognized. Keys may have expired
   // while the primary was down, and clients may have deleted a few since.
   if (!primary.has_aof) return !primary.transient;
-  return related || primary.keys == 0 || primary.keys < primary.expiring_keys + copy.lasting_keys / 10 * 9;
+  return related || 2 * primary.keys < copy.live_keys ||
+         10 * primary.keys < 10 * primary.expiring_keys + 9 * copy.lasting_keys;
 }
 
 }  // namespace skein::node

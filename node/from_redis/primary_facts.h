@@ -31,6 +31,7 @@ absl::StatusOr<std::optional<PrimaryFacts>> TakeFacts(std::string_view* in);
 struct CopyFacts {
   RedisPosition position = {};  // unknown after a restart of this node
   uint64_t lasting_keys = 0;    // those without a TTL
+  uint64_t live_keys = 0;       // also the others, unless their average TTL has passed
   bool refusing = false;        // an earlier attempt has found a loss
 };
 // Whether a restarted primary may lack writes that the copy has.

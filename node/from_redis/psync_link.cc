@@ -217,7 +217,7 @@ bool PsyncLink::Vet() {
   if (!announced_.replid.empty() && announced_.replid == position_.replid) {
     relation = Replacement::kSameData;
   } else if (own.primary_id == offered.primary_id && own.run_id != offered.run_id && !host().loading() &&
-             MayHaveLostWrites(facts_, {position_, origins.lasting_keys(), origins.refusing()})) {
+             MayHaveLostWrites(facts_, {position_, origins.lasting_keys(), origins.live_keys(), origins.refusing()})) {
     relation = Replacement::kLastCopy;
   }
   const DiscardVerdict verdict = JudgeFullSync({relation, origins.has_keys(), /*shard_has_slots=*/true});

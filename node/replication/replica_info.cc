@@ -16,6 +16,8 @@ ReplicationInfo ReplicationService::Info() const {
   if (role->following() && !role->restarted) info.upstream = role->primary.value_or(Upstream());
   if (info.upstream) {
     info.last_copy = lost_data_failover_.status();
+    info.lacks_writes =
+        !node_->config()->cluster_enabled && (!info.last_copy.empty() || node_->shards().lacks_copy().load());
     info.redis = node_->redis_link().Info();
     info.stopped = copy_.flow_status(0)->stopped.load();
     for (uint32_t i = 0; i < node_->shard_count(); ++i) {

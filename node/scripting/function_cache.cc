@@ -7,6 +7,7 @@
 #include "glog/logging.h"
 #include "node/scripting/declared_keys.h"
 #include "node/scripting/source.h"
+#include "node/scripting/state.h"
 #include "node/util/clock.h"
 #include "node/util/words.h"
 #include "storage/base/user_data.h"
@@ -80,6 +81,11 @@ void FunctionCache::FollowStateful(const FunctionCache& current) {
     if (!library.functions.empty() && library.functions.front().keeps_state) sources[name] = library.source;
   }
   Compile(sources);
+  for (auto& [name, library] : libraries_) {
+    if (library.functions.empty() || library.functions.front().json_settings != nullptr) continue;
+    const auto settings = std::make_shared<lua::JsonSettings>();
+    for (Routine& function : library.functions) function.json_settings = settings;
+  }
 }
 
 void FunctionCache::Inspect(Library* library) {

@@ -242,13 +242,14 @@ bool Vm::MayKeepState(std::string_view library, std::span<const Routine> functio
   return keeps;
 }
 
-void Vm::RestoreLibraries() {
+void Vm::RestoreLibraries(const Routine& next) {
   state_->random.reset();
-  if (!state_->configured_json) return;
+  const bool has_own = next.json_settings != nullptr && !next.json_settings->empty();
+  if (!state_->configured_json && !has_own) return;
   lua_getfield(state_->main, lua::kGlobals, "cjson");
-  lua::WriteJsonSettings(state_->main, state_->json_defaults);
+  lua::WriteJsonSettings(state_->main, has_own ? *next.json_settings : state_->json_defaults);
   lua_pop(state_->main, 1);
-  state_->configured_json = false;
+  state_->configured_json = has_own;
 }
 
 void Vm::Run(const Routine& routine, ScriptHost::Words keys, ScriptHost::Words arguments, ScriptHost* host,
@@ -265,11 +266,16 @@ void Vm::Run(const Routine& routine, ScriptHost::Words keys, ScriptHost::Words a
     lua_gc(lua, LUA_GCCOLLECT, 0);
     collected_ = memory();
   }
-  RestoreLibraries();
+  RestoreLibraries(routine);
   lua_rawgeti(lua, LUA_REGISTRYINDEX, routine.code.reference_);
   pass(lua::kKeysName, keys);
   pass(lua::kArgvName, arguments);
   const int result = lua::ProtectedCall(*state_, host, globals ? 0 : 2);
+  if (routine.json_settings != nullptr && state_->configured_json) {
+    lua_getfield(lua, lua::kGlobals, "cjson");
+    *routine.json_settings = lua::ReadJsonSettings(lua);
+    lua_pop(lua, 1);
+  }
   if (result == 0) return lua::WriteValue(lua, state_->resp, state_->memory_limit, reply);
   std::string text = lua::ErrorText(lua, result);
   if (!state_->failed_at.empty()) text += " script: " + routine.name + ", on " + state_->failed_at + ".";

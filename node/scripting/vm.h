@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -73,6 +74,9 @@ struct Routine {
   ScriptReach reach = ScriptReach::kAnything;
   bool one_database = false;  // see ScriptProof
   bool keeps_state = false;   // It is a function whose library may change its own variables or tables.
+  // The settings of cjson that the functions of a library with state share: empty until one of them changes any.
+  // It is null for other routines.
+  std::shared_ptr<std::map<std::string, std::vector<std::string>>> json_settings = nullptr;
   // Its last run on this loop has locked all storage shards, so the next one probably has to.
   mutable bool needed_all_shards = false;
 };
@@ -105,7 +109,7 @@ class Vm {
 
  private:
   // Undoes the previous run's changes to the seed of math.random and to the settings of cjson.
-  void RestoreLibraries();
+  void RestoreLibraries(const Routine& next);
 
   const Kind kind_;
   const std::unique_ptr<lua::State> state_;

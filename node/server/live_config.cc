@@ -16,6 +16,7 @@
 #include "node/config/text.h"
 #include "node/net/descriptor_budget.h"
 #include "storage/folder/layout.h"
+#include "storage/import/live_files.h"
 
 namespace skein::node {
 namespace {
@@ -202,7 +203,8 @@ absl::StatusOr<LiveConfig::Prepared> LiveConfig::Prepare(const ConfigPairs& pair
   if (absl::Status status = CheckMaxClients(pairs, *change.base, *change.next, *bus_); !status.ok()) return status;
   if (absl::Status status = ReadCredentials(&change); !status.ok()) return status;
   if (change.next->appendonly && !change.base->appendonly) {
-    const absl::Status owned = storage::CheckAofOwner(DataSetOptionsOf(*change.base));
+    absl::Status owned = storage::CheckAofOwner(DataSetOptionsOf(*change.base));
+    owned.Update(storage::CheckNoLiveRedisLog(DataSetOptionsOf(*change.base)));
     if (!owned.ok()) return SetFailed("appendonly", TextOf(owned));
   }
   change.snapshot = SnapshotClaimOf(*change.next);

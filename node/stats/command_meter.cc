@@ -53,7 +53,10 @@ void CommandMeter::CountError(std::string_view reply, CommandInfo* info, bool ex
   constexpr size_t kMaxCodes = 128;
   size_t end = 1;
   while (end < reply.size() && end < 64 && reply[end] != ' ' && reply[end] != '\r') ++end;
-  const std::string_view code = reply.substr(1, end - 1);
+  std::string_view code = reply.substr(1, end - 1);
+  // A script's message can begin with a key, and everybody may see these codes.
+  if (info != nullptr && info->script && code.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_-") != code.npos)
+    code = "ERR";
   auto it = errors_.find(code);
   if (it == errors_.end()) it = errors_.emplace(errors_.size() < kMaxCodes ? code : "ERRORSTATS_OVERFLOW", 0).first;
   ++it->second;

@@ -14,7 +14,6 @@
 #include "storage/folder/recovery.h"
 #include "storage/folder/unit_recovery.h"
 #include "storage/import/aof_runner.h"
-#include "storage/import/live_files.h"
 #include "storage/import/redis_manifest.h"
 #include "storage/import/same_data.h"
 #include "storage/import/shard_loaders.h"
@@ -339,8 +338,9 @@ absl::StatusOr<ImportReport> ReadImport(const DataSetOptions& options, const Imp
       return ReadRdbFile(options, source.path, WallClock(), shards);
   }
   if (!status.ok()) return status;
-  if (source.doubtful && !DumpHoldsTheSame(options, shards, Likeness::kOfRedisFiles))
-    return MayBeLeftover(options, source);
+  // Without appendonly, Redis would load the RDB file, so the AOF can stand in for it only if nothing differs.
+  const Likeness likeness = options.append_only ? Likeness::kOfRedisFiles : Likeness::kExact;
+  if (source.doubtful && !DumpHoldsTheSame(options, shards, likeness)) return MayBeLeftover(options, source);
   return report;
 }
 
@@ -378,12 +378,6 @@ absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::un
 }  // namespace
 
 absl::Status Convert(const DataSetOptions& options, const ImportSource& source) {
-  std::vector<std::string> moved = source.older;
-  moved.push_back(source.name);
-  for (const std::string& name : moved) {
-    absl::Status idle = CheckNotBeingWritten(FileSystemOf(options), JoinPath(options.dir, name));
-    if (!idle.ok()) return idle;
-  }
   LOG(WARNING) << source.path << ": importing it";
   const std::vector<std::unique_ptr<Shard>> shards = ScratchShards(options, options.shards);
   const absl::StatusOr<ImportReport> report = ReadImport(options, source, shards);

@@ -2,15 +2,20 @@
 
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <sys/fsuid.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
+#include <string>
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "storage/base/runbook.h"
+#include "storage/folder/layout.h"
+#include "storage/folder/manifest.h"
 
 namespace skein::storage {
 namespace {
@@ -24,17 +29,24 @@ bool IsOpenForWriting(const std::string& path) {
   if (fstatfs(fd, &system) != 0) return false;
   const auto type = static_cast<uint32_t>(system.f_type);
   if (type == NFS_SUPER_MAGIC || type == CIFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC) return false;
+  // Root in a container lacks CAP_LEASE, but may act as the file's owner. This affects only the calling thread.
+  struct stat file {};
+  const int previous = setfsuid(fstat(fd, &file) == 0 && geteuid() == 0 ? file.st_uid : geteuid());
+  const absl::Cleanup restores_user = [previous] { setfsuid(static_cast<uid_t>(previous)); };
   // A writer that arrives during the lease causes a signal. Unlike SIGIO, SIGURG is ignored by default.
   return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
 }
 
 }  // namespace
 
-absl::Status CheckNotBeingWritten(FileSystem* fs, const std::string& path) {
-  std::vector<std::string> files = {path};
-  for (const std::string& name : fs->List(path).value_or(std::vector<std::string>())) {
-    files.push_back(JoinPath(path, name));
+absl::Status CheckNoLiveRedisLog(const DataSetOptions& options) {
+  const std::string folder = AppendDir(options);
+  std::vector<std::string> files;
+  for (const std::string& name : FileSystemOf(options)->List(folder).value_or(std::vector<std::string>())) {
+    if (name == kManifestName) return absl::OkStatus();  // This AOF is a node's, and has a lock.
+    files.push_back(JoinPath(folder, name));
   }
+  if (!options.append_file.empty()) files.push_back(JoinPath(options.dir, options.append_file));
   for (const std::string& file : files) {
     if (!IsOpenForWriting(file)) continue;
     return absl::FailedPreconditionError(

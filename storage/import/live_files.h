@@ -2,16 +2,14 @@
 #ifndef SKEIN_STORAGE_IMPORT_LIVE_FILES_H_
 #define SKEIN_STORAGE_IMPORT_LIVE_FILES_H_
 
-#include <string>
-
 #include "absl/status/status.h"
-#include "storage/base/file.h"
+#include "storage/folder/options.h"
 
 namespace skein::storage {
 
-// Fails if a process has this file, or a file in this directory, open for writing. That can be seen only on a local
+// Fails if a process has an AOF of Redis or Valkey in options.dir open for writing. That can be seen only on a local
 // file system, and only by the file's owner or root.
-absl::Status CheckNotBeingWritten(FileSystem* fs, const std::string& path);
+absl::Status CheckNoLiveRedisLog(const DataSetOptions& options);
 
 }  // namespace skein::storage
 

@@ -23,12 +23,8 @@ export function endLogin(notice) {
 
 export const logOutButton = () => (hasLogin() ? button("Log out", () => endLogin("You have logged out."), { "data-key": "out" }) : null);
 
-/** Returns why the previous login on this page has ended, once. @returns {string} */
-export function takeNotice() {
-  const notice = history.state?.notice ?? "";
-  history.replaceState(null, "");
-  return notice;
-}
+/** Returns why the previous login on this page has ended. That survives a reload, until the next login. @returns {string} */
+export const lastNotice = () => history.state?.notice ?? "";
 
 /** The controls have no names, so their values do not become choices. @param {string} notice @param {() => unknown} submitted */
 export function loginForm(notice, submitted) {
@@ -37,6 +33,7 @@ export function loginForm(notice, submitted) {
   const password = input({ id: "password", type: "password", autocomplete: "current-password" });
   const action = () => {
     authorization = `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${user.value}:${password.value}`)))}`;
+    history.replaceState(null, "");
     submitted();
   };
   return h("form", { class: "login", action },

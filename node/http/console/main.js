@@ -10,7 +10,7 @@ import { headline } from "./health.js";
 import { load, record } from "./history.js";
 import { hotKeysView } from "./hot_keys.js";
 import { keysView } from "./keys.js";
-import { endLogin, hasLogin, loginForm, logOutButton, takeNotice } from "./login.js";
+import { endLogin, hasLogin, lastNotice, loginForm, logOutButton } from "./login.js";
 import { memoryView } from "./memory.js";
 import { nodeView } from "./node.js";
 import { overview } from "./overview.js";
@@ -103,7 +103,7 @@ function showLogin(notice) {
 
 let timer = 0;
 let round = 0;
-const notice = takeNotice();
+const notice = lastNotice();
 
 /** Large clusters are polled less often. */
 const interval = () => SECOND * Math.min(5, Math.max(1, (state.cluster?.nodes.length ?? 0) / 100));

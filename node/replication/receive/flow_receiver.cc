@@ -4,6 +4,7 @@
 #include <string>
 #include <variant>
 
+#include "node/config/check.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/log_cut.h"
 #include "node/replication/receive/redis_link.h"
@@ -33,8 +34,12 @@ storage::LogPosition OwnDataPosition(const FlowContext& context) {
 Replacement JudgeByAnswer(const FlowContext& context, const DataOrigin& origin, const LogsyncAnswer& answer) {
   const Upstream& peer = context.link->upstream;
   if (!peer.id.empty()) return JudgeByHistory(origin, peer, answer.history);
+  // Release 0.5.0 does not say whether it saves its data, so it is taken to be configured like its replica.
+  const Config& own = context.loop->config();
+  const bool transient =
+      answer.version >= kMessagesFlowVersion ? answer.transient : !own.appendonly && EffectiveSave(own).empty();
   // A partly replaced copy cannot be kept. And disabling persistence after the loss does not excuse that loss.
-  const bool expendable = context.host->loading() || (answer.transient && !context.loop->copy().holds_last_copy());
+  const bool expendable = context.host->loading() || (transient && !context.loop->copy().holds_last_copy());
   if (!HasLostRecords({answer.end, answer.history}, OwnDataPosition(context))) return Replacement::kSameData;
   return expendable ? Replacement::kUnrelated : Replacement::kLastCopy;
 }

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_split.h"
 #include "node/replication/loop_replication.h"
 #include "storage/folder/ownership.h"
 #include "storage/log/record_log.h"
@@ -34,8 +35,13 @@ void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis
   if (const ConfigPtr config = node_->config(); !config->cluster_enabled) {
     // Standalone servers can share a directory if their data files have different names.
     const std::string path = storage::JoinPath(options.dir, config->dbfilename + ".origin");
-    copy_->origins().Set(0, origin_file_.Load(options, path, histories).front());
-    if (!config->replicaof.empty()) copy_->origins().SetSource(config->replicaof[0] + ":" + config->replicaof[1]);
+    DataOrigin origin = origin_file_.Load(options, path, histories).front();
+    if (!config->replicaof.empty()) configured_primary_ = config->replicaof[0] + ":" + config->replicaof[1];
+    // Only an address that the previous process has neither followed nor started with is a new choice of the operator.
+    const std::vector<std::string> former = absl::StrSplit(origin.primary_id, ',', absl::SkipEmpty());
+    origin.primary_id = std::ranges::count(former, configured_primary_) != 0 ? configured_primary_ : "";
+    copy_->origins().Set(0, std::move(origin));
+    if (!configured_primary_.empty()) copy_->origins().SetSource(configured_primary_);
     return;
   }
   const bool wanted = node_->config()->write_commit == WriteCommit::kQuorum || (quorum && node_->data().logged());
@@ -78,6 +84,7 @@ void CopyFiles::UpdateStandaloneOrigin(bool following) {
     origin.run_id = node_->process().run_id;
     copy_->origins().Set(0, origin);
   }
+  origin.primary_id += "," + configured_primary_;
   origin.current_ms = 0;  // Only elections need the age, so the file is written only when the origin changes.
   origin_file_.Save({std::move(origin)}, /*period_ms=*/0);
 }

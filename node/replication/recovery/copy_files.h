@@ -44,6 +44,7 @@ class CopyFiles {
   ReplicationHost* const node_;
   LocalCopy* const copy_;
   OriginFile origin_file_;
+  std::string configured_primary_;  // the address in replicaof at startup, or empty
   FolderId folder_id_;
   MemoryCopy memory_{node_, copy_, &folder_id_};
   SyncedOffsets synced_offsets_;

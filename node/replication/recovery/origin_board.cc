@@ -50,14 +50,16 @@ storage::Lsn OriginBoard::RankOf(uint32_t shard, storage::Lsn end) const {
 
 void OriginBoard::NoteKeys(const storage::Shard& shard) {
   if (shard.loading()) return;
-  uint64_t keys = 0, expiring = 0;
+  uint64_t keys = 0, expiring = 0, expired = 0;
   for (const uint32_t db : shard.database_ids()) {
     keys += shard.KeyCount(db);
     expiring += shard.ExpiringKeyCount(db);
+    if (shard.AverageTtlMillis(db) == 0) expired += shard.ExpiringKeyCount(db);
   }
   const storage::MutexLock lock(&mutex_);
   entries_[shard.index()].keys = keys;
   entries_[shard.index()].lasting_keys = keys - expiring;
+  entries_[shard.index()].live_keys = keys - expired;
 }
 
 void OriginBoard::SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms) {

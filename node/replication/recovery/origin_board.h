@@ -46,6 +46,8 @@ class OriginBoard {
   bool has_keys() const { return Sum(&Entry::keys) != 0; }
   // The number of keys without a TTL.
   uint64_t lasting_keys() const { return Sum(&Entry::lasting_keys); }
+  // The same, plus the other keys of each database whose average TTL has not passed.
+  uint64_t live_keys() const { return Sum(&Entry::live_keys); }
   bool shard_has_slots() const;
   // Whether any flow refuses a full synchronization.
   bool refusing() const;
@@ -63,7 +65,7 @@ class OriginBoard {
  private:
   struct Entry {
     DataOrigin origin;
-    uint64_t keys = 0, lasting_keys = 0;
+    uint64_t keys = 0, lasting_keys = 0, live_keys = 0;
     bool refusing = false;
     storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
     std::optional<storage::Lsn> shared;   // see SetOutdated

@@ -12,7 +12,7 @@ from conftest import skein_only
 from support import harness
 from support.cross_shard_writes import INCREMENT, KEYS, add_replica, await_values, incrementing, make_primary
 from support.quorum import PATIENT, MakeNode, form
-from support.replicas import follow, linked, replication
+from support.replicas import follow, held_keys, linked, replication
 from support.sync_stream import ask, read_bulk, read_change
 from support.waits import await_that
 
@@ -104,7 +104,7 @@ def test_migrate_and_standalone_replicas_wait_for_the_commit(make_node: MakeNode
         await_that(lambda: counter(late, "input") > 0)
         with pytest.raises(resp.Error, match="^IOERR .* committed"):
             primary.call(*migrate, 2000, "COPY")
-        assert [node.call("DBSIZE") for node in (target, early, late)] == [0, 0, 0]
+        assert [held_keys(node) for node in (target, early, late)] == [0, 0, 0]
         client = primary.client()
         client.send(*migrate, 30000, "COPY")
     with client:

@@ -119,3 +119,12 @@ def test_the_settings_of_cjson_last_for_one_script(clients: list[resp.Client], e
         assert client.call("EVAL", change + encode, 0) == b"[1.2e+05,[]]"
         client.pipeline([["EVAL_RO", change + ending, 0], ["FCALL", "change", 0]])
         assert client.pipeline([["EVAL", encode, 0], ["FCALL", "encode", 0]]) == 2 * [b"[123456,{}]"]
+
+
+def test_a_library_with_state_keeps_its_own_settings_of_cjson(clients: list[resp.Client]) -> None:
+    encode = "return cjson.encode(cjson.decode('[]'))"
+    clients[0].call("FUNCTION", "LOAD", library(
+        "once", "local ready", once="if not ready then cjson.decode_array_with_array_mt(true) ready = 1 end " + encode))
+    clients[0].call("FUNCTION", "LOAD", library("other", COUNTERS["variable"], other="count() " + encode))
+    for client in clients:
+        assert client.pipeline([["FCALL", "once", 0], ["FCALL", "other", 0]]) == [b"[]", b"{}"]

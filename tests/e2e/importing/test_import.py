@@ -263,16 +263,35 @@ def test_changes_that_redis_does_not_log_are_no_reason_to_refuse(make_node: Make
         assert peer.terminate() == 0
     for path in (folder / "appendonlydir").iterdir():
         os.utime(path, (1e9, 1e9))
-    assert make_node("data", cluster_enabled="no", appendonly="yes").start().call("XLEN", "jobs") == 1
+    node = make_node("data", cluster_enabled="no", appendonly="yes")
+    assert harness.run([*node.command(), "--check-config"], check=False).returncode == 0
+    for path in (folder / "appendonlydir").iterdir():
+        os.utime(path, (4e9, 4e9))
+    assert "has other data" in refusal_of(make_node("data", cluster_enabled="no")), "Redis would load the RDB file"
 
 
 @skein_only
-def test_the_aof_of_a_running_redis_is_left_alone(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
-    node = make_node("data", cluster_enabled="no", appendonly="yes")
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_the_aof_of_a_running_redis_is_left_alone(make_node: MakeNode, tmp_path: pathlib.Path, appendonly: str) -> None:
+    node = make_node("data", cluster_enabled="no", appendonly=appendonly)
     with Peer(tmp_path / "data", "--appendonly", "yes") as peer:
         peer.call("SET", "before", 1)
+        peer.call("SAVE")
+        for path in (tmp_path / "data" / "appendonlydir").iterdir():
+            os.utime(path, (1e9, 1e9))
+            if os.geteuid() == 0:  # as in a container, beside a Redis that has its own user
+                node.wrapper = ["setpriv", "--bounding-set", "-lease"]
+                os.chown(path, 999, 999)
         assert node.launch().wait() == 2
         assert runbooks.Page("folder-in-use").quotes(node.log_text().splitlines()[-1])
         peer.call("SET", "after", 1)
         assert peer.terminate() == 0
+    node.directives["appendonly"] = "yes"
     assert node.start().call("DBSIZE") == 2
+
+
+@skein_only
+def test_enabling_the_aof_leaves_that_of_a_running_redis_alone(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    node = make_node("data", cluster_enabled="no").start()
+    with Peer(tmp_path / "data", "--appendonly", "yes"), pytest.raises(resp.Error, match="open for writing"):
+        node.call("CONFIG", "SET", "appendonly", "yes")

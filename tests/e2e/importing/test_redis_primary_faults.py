@@ -13,7 +13,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.redis_primary import MakeNode, attach, await_offset, await_same, everything, start_primary, start_replica
-from support.replicas import linked, replication
+from support.replicas import held_keys, linked, replication
 from support.scripted_primary import EMPTY_RDB, await_error, await_stop, full_sync, scripted_link
 from support.waits import await_that
 from support.wire import Wire
@@ -162,7 +162,7 @@ def test_an_interrupted_full_synchronization_leaves_the_data(make_node: MakeNode
     state = replication(replica)
     assert (state["master_link_status"], state["master_sync_in_progress"]) == ("down", "1")
     assert (int(state["master_sync_total_bytes"]) > 2000000) == (diskless == "no")
-    assert replica.call("ROLE")[3] == b"sync" and replica.call("KEYS", "*") == [b"own"]
+    assert replica.call("ROLE")[3] == b"sync" and held_keys(replica) == 1
     if then == "promote":
         assert replica.call("REPLICAOF", "NO", "ONE") == b"OK"
         assert replica.call("INCR", "own") == 2 and replica.call("DBSIZE") == 1
@@ -171,7 +171,7 @@ def test_an_interrupted_full_synchronization_leaves_the_data(make_node: MakeNode
     wire.limit = None
     if then == "mend":
         await_that(lambda: replication(replica)["master_sync_in_progress"] == "0")
-        assert not linked(replica) and replica.call("KEYS", "*") == [b"own"]
+        assert not linked(replica) and held_keys(replica) == 1
         wire.mend()
         await_same(primary, replica)
         assert (replica.folder / "before-sync").exists() == (appendonly == "yes")
@@ -207,8 +207,7 @@ def test_a_full_disk_delays_replication_and_loses_nothing(make_node: MakeNode, f
     disk.set("pwritev fail 28")
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
     await_error(replica, "No space left")
-    # KEYS would wait for the whole log, which fails if the node has tried to append a time record meanwhile.
-    assert (replica.call("GET", "own"), "keys=1," in replica.info("keyspace")["db0"]) == (b"1", True)
+    assert held_keys(replica) == 1
     disk.set()
     await_offset(primary, replica)
 

@@ -152,7 +152,7 @@ def test_writes_wait_on_disk_until_the_replica_has_loaded_the_snapshot(make: Mak
     wire = Wire(primary.port)
     wire.limit = 0  # only the request gets through, and the socket holds the empty snapshot
     replica.call("REPLICAOF", "127.0.0.1", wire.port)
-    await_that(lambda: "state=online" in replication(primary).get("slave0", ""), lambda: replication(primary))
+    await_that(lambda: "state=send_bulk" in replication(primary).get("slave0", ""), lambda: replication(primary))
     overwrite(primary, 32)
     await_that(lambda: "bytes are pending" in primary.log_text())
     overwrite(primary, 32)

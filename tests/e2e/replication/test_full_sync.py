@@ -16,7 +16,7 @@ from support import clusters, harness, quorum
 from support.clusters import join
 from support.migrations import tags_of
 from support.redis_primary import start_primary
-from support.replicas import Load, caught_up, content, follow, linked, replication, same
+from support.replicas import Load, caught_up, content, follow, held_keys, linked, replication, same
 from support.waits import await_that
 from support.wire import Wire
 
@@ -258,7 +258,7 @@ def test_another_storage_shard_count_is_adopted_after_the_transfer(make_node: Ma
     wire.held = None
     await_that(lambda: successor.info("stats")["sync_full"] == "3")
     assert process.holds_for(lambda: int(replication(shard.replica)["master_sync_read_bytes"]) > 150000, 0.5)
-    assert (shard.replica.call("DBSIZE"), shard.replica.info("server")["storage_shards"]) == (OLD, "2")
+    assert (held_keys(shard.replica), shard.replica.info("server")["storage_shards"]) == (OLD, "2")
     with pytest.raises(resp.Error, match="only partly"):
         shard.replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
     wire.limit = None
@@ -392,7 +392,7 @@ def test_without_a_writable_disk_the_copy_stays_and_the_advice_works(make_node: 
     replica.call("CONFIG", "SET", "repl-diskless-load", "disabled")
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
     await_that(lambda: "repl-diskless-load swapdb" in replication(replica).get("flow0_error", ""), replica.log_text)
-    assert replica.call("DBSIZE") == OLD
+    assert held_keys(replica) == OLD
     replica.call("CONFIG", "SET", "repl-diskless-load", "swapdb")
     await_that(lambda: linked(replica))
     same(primary, replica)

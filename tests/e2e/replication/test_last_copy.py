@@ -314,6 +314,9 @@ def test_outside_a_cluster_the_replaced_files_are_kept(make_alone: Make, make_no
         primary.kill()
         shutil.rmtree(primary.folder / "appendonlydir", ignore_errors=True)
         primary.start()
+        if primary.directives["appendonly"] == "yes":  # Only a cache is followed without the operator's consent.
+            replica.call("REPLICAOF", "NO", "ONE")
+            follow(replica, primary)
         await_that(lambda: replication(replica)["master_replid"] == replication(primary)["master_replid"])
         await_following(replica, primary, 0)
 

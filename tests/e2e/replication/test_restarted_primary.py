@@ -11,7 +11,7 @@ import pytest
 from conftest import skein_only
 from support import harness, redis_primary
 from support.lost_data import KEYS, await_following, await_status, write
-from support.replicas import caught_up, follow, linked, replication
+from support.replicas import caught_up, follow, frozen, linked, replication
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -41,6 +41,7 @@ def wipe(node: harness.Node) -> None:
 def await_refusal(replica: harness.Node, keys: int = KEYS) -> str:
     status = await_status(replica, "keeps its copy")
     assert replication(replica)["holds_last_copy"] == "1" and not linked(replica)
+    assert replication(replica)["slave_priority"] == "0", "Sentinel would promote it"
     assert replica.call("DBSIZE") == keys and status in replica.log_text()
     return status
 
@@ -235,6 +236,17 @@ def test_a_redis_whose_aof_lacks_keys_does_not_erase_its_replica(make_node: Make
     await_refusal(replica, KEYS + KEYS // 2)
 
 
+def test_an_emptied_redis_does_not_erase_keys_with_a_ttl(make_node: Make) -> None:
+    primary = redis_primary.start_primary(make_node, "redis-7.0", **AOF)
+    replica = replica_of(make_node, primary)
+    primary.call("EVAL", "for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('EXPIRE', key, 3600) end", 0)
+    await_that(lambda: "expires=%d" % KEYS in replica.info("keyspace")["db0"])
+    with frozen(replica):
+        wipe(primary)
+        write(primary.start(), 1, "new")
+    await_refusal(replica)
+
+
 def test_a_redis_whose_keys_have_expired_while_it_was_down_is_followed(make_node: Make) -> None:
     primary = redis_primary.start_primary(make_node, "redis-7.0", **AOF)
     replica = replica_of(make_node, primary)
@@ -255,6 +267,21 @@ def test_a_promoted_node_that_restarts_with_its_old_replicaof_keeps_its_writes(m
     write(promoted, 5, "later")
     assert promoted.terminate() == 0
     await_refusal(promoted.start(), KEYS + 5)
+
+
+@pytest.mark.parametrize("edited", [False, True])
+def test_only_an_edited_replicaof_lets_a_repointed_replica_lose_its_copy(make_node: Make, edited: bool) -> None:
+    first, second, third = (make_node(**SNAPSHOTS).start() for _ in range(3))
+    replica = replica_of(make_node, first)
+    write(second, KEYS + 5)
+    follow(replica, second)
+    await_following(replica, second, KEYS + 5)
+    assert replica.terminate() == 0
+    if edited:
+        replica.directives["replicaof"] = ("127.0.0.1", third.port)
+        await_following(replica.start(), third, 0)
+    else:
+        await_refusal(replica.start(), KEYS + 5)
 
 
 @pytest.mark.core
@@ -306,3 +333,13 @@ def test_a_primary_of_the_previous_release_does_not_erase_its_replica(make_node:
     wipe(primary)
     primary.start()
     await_refusal(replica, KEYS + 1)
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+def test_a_cache_follows_an_emptied_primary_of_the_previous_release(make_node: Make) -> None:
+    primary = make_node(binary=PREVIOUS, **TRANSIENT).start()
+    replica = replica_of(make_node, primary, TRANSIENT)
+    primary.kill()
+    write(primary.start(), 5, "new")
+    await_following(replica, primary, 5)

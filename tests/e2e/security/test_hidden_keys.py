@@ -219,7 +219,21 @@ def test_lists_of_channels_obey_channel_and_key_rules(node: harness.Node) -> Non
             assert len(node.call("PUBSUB", subcommand)) == 4
 
 
+def test_the_error_of_a_script_names_no_key_in_the_statistics(node: harness.Node) -> None:
+    with node.client() as other, as_app(node.client()) as app:
+        for text in "secret:1 is locked", "LOCKED secret:1":
+            error_of(other, "EVAL", "return redis.error_reply(ARGV[1])", 0, text)
+        assert set(resp.fields(app.call("INFO", "errorstats"))) == {"errorstat_ERR", "errorstat_LOCKED"}
+
+
 # ---- Tools
+
+@pytest.mark.parametrize("rules", [["~app:*", "+sync"], ["(~app:* +get)", "+sync"], ["~app:*", "+get", "(+sync)"]])
+def test_a_user_with_some_keys_cannot_copy_all_of_them(node: harness.Node, rules: list[str]) -> None:
+    node.call("ACL", "SETUSER", "app", "reset", "on", ">pw", *rules)
+    with as_app(node.client()) as app:
+        assert "read all keys" in error_of(app, "SYNC")
+
 
 @pytest.mark.core
 def test_resharding_fails_rather_than_leave_hidden_keys_behind(make_node: MakeNode) -> None:
