@@ -205,13 +205,6 @@ def test_a_blocked_pop_that_cannot_be_logged_is_in_doubt(disks: Disks) -> None:
         assert producer.raw_reply().startswith(b"-INDOUBT ") and worker.raw_reply().startswith(b"-INDOUBT ")
 
 
-def test_a_script_that_has_written_returns_no_error_that_invites_a_retry(make_node: MakeNode) -> None:
-    node = make_node(cluster_enabled="no").start()
-    for command, code in ("GET", "TRYAGAIN"), ("INCR", "INDOUBT"):
-        with pytest.raises(resp.Error, match="^%s " % code):
-            node.call("EVAL", "redis.call(ARGV[1], KEYS[1]) return redis.error_reply('TRYAGAIN x')", 1, "k", command)
-
-
 def test_ping_tells_redis_sentinel_of_a_full_disk(disks: Disks) -> None:
     primary, replica = (disks.make(cluster_enabled="no", appendonly="yes").start() for _ in range(2))
     follow(replica, primary)

@@ -247,7 +247,7 @@ def test_an_open_page_says_why_it_is_refused(make_node: Callable[..., harness.No
     node = make_node(cluster_enabled="no", http_plain_logins="no").start()
     page = Page(chromium, node)
     page.await_that(lambda: page.row(node))
-    node.call("ACL", "SETUSER", "default", "-slowlog")
+    node.call("ACL", "SETUSER", "default", "-info")
     page.await_that(lambda: "No response" in page.text())
     assert page.texts(".from")[0].endswith("set https-port to use the console")
 
