@@ -80,7 +80,7 @@ class MemoryNetwork {
   bool unreliable = false;  // messages are lost, repeated, and delayed by up to several seconds
 
  private:
-  void Carry(int from, int to, std::string text) {
+  void Carry(int from, int to, const std::string& text) {
     ++messages;
     bytes += text.size();
     if (drops && drops(from, to)) return;
