@@ -57,11 +57,11 @@ def test_probes_answer_beside_many_connections(node: harness.Node, port: int, se
 
 
 def test_any_error_code_leaves_metrics_valid(node: harness.Node, port: int) -> None:
-    for code in (b"stock:low", b"stock:gone", b"a\xff", b"a\xfe", b'q"\\', ("ID" + "庫" * 30).encode()):
+    for code in (b"stock:low", b"stock:gone", b"a\xff", b"a\xfe", b'q"\\', ("ID" + "庫" * 30).encode(), b"LOW-STOCK"):
         with pytest.raises(resp.Error):
             node.call("EVAL", "return {err=ARGV[1]}", 0, code + b" text")
     counts = {labels[0][1]: count for labels, count in metrics(port)["redis_errors_total"].items()}
-    assert counts.items() >= {"stock_low": 1, "stock_gone": 1, "a?": 2, 'q"\\': 1, "ID" + "庫" * 20 + "?": 1}.items()
+    assert counts.items() >= {"ERR": 6, "LOW-STOCK": 1}.items()
 
 
 def test_each_series_appears_once(node: harness.Node, port: int) -> None:

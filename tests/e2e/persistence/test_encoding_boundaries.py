@@ -174,11 +174,17 @@ def test_to_a_peer(make_node: MakeNode, peer: str) -> None:
 
 
 @each_peer
-def test_import_and_replicas_need_no_setting(make_node: MakeNode, peer: str) -> None:
+def test_import_and_current_replicas_need_no_setting(make_node: MakeNode, peer: str) -> None:
     source, node, replica = start_primary(make_node, peer), start_replica(make_node), start_primary(make_node, peer)
     add_ambiguous_entries(source)
     admin("import", at(source), at(node), "--cutover", "--cutover-timeout", 20000)
-    follow(replica, node)
+    if peer == "redis-7.0":  # It cannot be told from a Redis 8.8 without repl-rdb-channel.
+        replica.call("REPLICAOF", "127.0.0.1", node.port)
+        advice = await_that(lambda: node.info("replication").get("sync_last_refusal"))
+        node.call("CONFIG", "SET", *advice.split("this node has ")[1].split(";")[0].split())
+        await_that(lambda: replica.info("replication")["master_link_status"] == "up")
+    else:
+        follow(replica, node)
     assert digests(replica) == digests(source)
     # Replicas before Redis 8.6 receive this trim as RESTORE.
     for command in ("XGROUP CREATE stream:s g 0", "XREADGROUP GROUP g c COUNT 3 STREAMS stream:s >",

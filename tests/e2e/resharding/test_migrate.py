@@ -81,7 +81,9 @@ def test_words_and_errors(make_node: Make) -> None:
             ("a x 5000", "ERR value is not an integer or out of range"),
             ("a 0 5000 KEYS b", "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"),
             ("none 0 5000", b"NOKEY"), ("_ 0 5000 KEYS", b"NOKEY"), ("a 3 5000 COPY", b"OK"),
-            ("_ 3 5000 KEYS a none keys b", REFUSED + "BUSYKEY Target key name already exists."),
+            ("a 3 5000", REFUSED + "BUSYKEY Target key name already exists."),
+            ("_ 3 5000 KEYS a none keys b", REFUSED.replace("ERR", "INDOUBT Only some keys were transferred:") +
+             "BUSYKEY Target key name already exists."),
             ("a 99 5000", REFUSED + "ERR DB index is out of range")]:
         assert said(source, to + words) == [reply], words
     assert source.call("KEYS", "*") == [b"a"]

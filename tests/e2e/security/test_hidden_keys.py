@@ -221,6 +221,7 @@ def test_lists_of_channels_obey_channel_and_key_rules(node: harness.Node) -> Non
 
 def test_the_error_of_a_script_names_no_key_in_the_statistics(node: harness.Node) -> None:
     with node.client() as other, as_app(node.client()) as app:
+        other.call("CONFIG", "RESETSTAT")
         for text in "secret:1 is locked", "LOCKED secret:1":
             error_of(other, "EVAL", "return redis.error_reply(ARGV[1])", 0, text)
         assert set(resp.fields(app.call("INFO", "errorstats"))) == {"errorstat_ERR", "errorstat_LOCKED"}
