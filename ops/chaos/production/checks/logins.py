@@ -93,7 +93,7 @@ class Logins(Check):
                     yield _place(node, port)
         header = {"Authorization": "Basic " + base64.b64encode(":".join(login).encode()).decode()}
         with contextlib.closing(https.Client(node, _TIMEOUT)) as console:
-            if console.get("/", header)[0] == 200:
+            if console.get("/cluster.json", header)[0] == 200:
                 yield "the console of %s" % node
 
     def _keep_trying(self, node: Machine, port: int) -> None:
