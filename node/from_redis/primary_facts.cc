@@ -77,6 +77,7 @@ absl::StatusOr<std::optional<PrimaryFacts>> TakeFacts(std::string_view* in) {
 }
 
 bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy) {
+  if (copy.promoted) return true;
   const bool related = !copy.position.replid.empty() && primary.previous.replid == copy.position.replid;
   if (related && primary.previous.offset >= copy.position.offset) return false;
   // Neither new keys nor new settings make up for a loss.
@@ -84,8 +85,8 @@ bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy) {
   // An AOF does not record the replication offset, so only a gross loss can be recognized. Keys may have expired
   // while the primary was down, and clients may have deleted a few since.
   if (!primary.has_aof) return !primary.transient;
-  return related || 2 * primary.keys < copy.live_keys ||
-         10 * primary.keys < 10 * primary.expiring_keys + 9 * copy.lasting_keys;
+  return related || 10 * primary.keys < 10 * primary.expiring_keys + 9 * copy.lasting_keys ||
+         copy.has_more_live_keys_than(2 * primary.keys);
 }
 
 }  // namespace skein::node

@@ -4,6 +4,7 @@
 #define SKEIN_NODE_FROM_REDIS_PRIMARY_FACTS_H_
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -31,8 +32,10 @@ absl::StatusOr<std::optional<PrimaryFacts>> TakeFacts(std::string_view* in);
 struct CopyFacts {
   RedisPosition position = {};  // unknown after a restart of this node
   uint64_t lasting_keys = 0;    // those without a TTL
-  uint64_t live_keys = 0;       // also the others, unless their average TTL has passed
   bool refusing = false;        // an earlier attempt has found a loss
+  bool promoted = false;        // this node has been a primary since it followed that one
+  // Whether more than this many keys have not expired. It may have to scan them.
+  std::function<bool(uint64_t)> has_more_live_keys_than = {};
 };
 // Whether a restarted primary may lack writes that the copy has.
 bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy);

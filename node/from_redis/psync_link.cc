@@ -10,6 +10,7 @@
 #include "node/replication/loop_replication.h"
 #include "node/resp/client.h"
 #include "storage/base/address_space.h"
+#include "storage/base/wall_clock.h"
 
 namespace skein::node {
 namespace {
@@ -22,6 +23,23 @@ constexpr int kReadsBeforePromotion = 256;
 // Whether a full synchronization that failed in this way would fail again.
 bool IsCausedByRdb(const absl::Status& status) {
   return absl::IsUnimplemented(status) || absl::IsFailedPrecondition(status) || absl::IsDataLoss(status);
+}
+
+// A replica keeps expired keys until its primary deletes them, so only a scan can tell.
+bool HasMoreLiveKeysThan(const storage::Shard& shard, uint64_t limit) {
+  constexpr size_t kScanStep = 1024;
+  uint64_t keys = 0, live = 0;
+  for (const uint32_t db : shard.database_ids()) keys += shard.KeyCount(db);
+  if (keys <= limit) return false;
+  const storage::UnixMillis now = storage::WallClock();
+  const auto count = [&](const storage::Entry& entry) { live += !entry.has_expiry() || entry.expire_at() > now; };
+  for (const uint32_t db : shard.database_ids()) {
+    uint64_t cursor = 0;
+    do {
+      cursor = shard.Scan(db, cursor, kScanStep, storage::kNoSlot, count);
+    } while (cursor != 0 && live <= limit);
+  }
+  return live > limit;
 }
 
 }  // namespace
@@ -213,11 +231,15 @@ DataOrigin PsyncLink::Origin() const {
 bool PsyncLink::Vet() {
   OriginBoard& origins = loop().copy().origins();
   const DataOrigin own = origins.Of(0), offered = Origin();
+  const CopyFacts copy{position_, origins.lasting_keys(), origins.refusing(), own.promoted(), [this](uint64_t limit) {
+                         const ShardGuard guard(loop().locks(), &host(), ShardGuard::Mode::kWait);
+                         return !guard || HasMoreLiveKeysThan(*host().shard(), limit);
+                       }};
   Replacement relation = Replacement::kUnrelated;
   if (!announced_.replid.empty() && announced_.replid == position_.replid) {
     relation = Replacement::kSameData;
   } else if (own.primary_id == offered.primary_id && own.run_id != offered.run_id && !host().loading() &&
-             MayHaveLostWrites(facts_, {position_, origins.lasting_keys(), origins.live_keys(), origins.refusing()})) {
+             MayHaveLostWrites(facts_, copy)) {
     relation = Replacement::kLastCopy;
   }
   const DiscardVerdict verdict = JudgeFullSync({relation, origins.has_keys(), /*shard_has_slots=*/true});

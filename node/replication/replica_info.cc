@@ -1,5 +1,6 @@
 // What INFO and ROLE are told of replication.
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "node/replication/loop_replication.h"
@@ -12,12 +13,16 @@ ReplicationInfo ReplicationService::Info() const {
   ReplicationInfo info;
   const int64_t now = ReadMonoMs();
   const std::shared_ptr<const role::Role> role = role_.get();
+  info.priority = node_->config()->replica_priority;
   info.catching_up = role->restarted;
   if (role->following() && !role->restarted) info.upstream = role->primary.value_or(Upstream());
   if (info.upstream) {
     info.last_copy = lost_data_failover_.status();
-    info.lacks_writes =
-        !node_->config()->cluster_enabled && (!info.last_copy.empty() || node_->shards().lacks_copy().load());
+    if (!node_->config()->cluster_enabled) {
+      // Sentinel never promotes a replica with priority 0, and otherwise prefers the lowest value.
+      if (!info.last_copy.empty() && info.priority != 0) info.priority = std::numeric_limits<int32_t>::max();
+      if (node_->shards().lacks_copy().load()) info.priority = 0;
+    }
     info.redis = node_->redis_link().Info();
     info.stopped = copy_.flow_status(0)->stopped.load();
     for (uint32_t i = 0; i < node_->shard_count(); ++i) {

@@ -61,7 +61,7 @@ struct ReplicationInfo {
   };
   std::vector<Flow> flows;             // by shard
   std::string last_copy;               // if the primary has lost the data: what happens next, for the operator
-  bool lacks_writes = false;           // It is a standalone replica that has no copy, or refuses to follow.
+  int64_t priority = 0;                // replica-priority, unless the state of the copy overrides it
   std::optional<RedisLinkInfo> redis;  // if the primary is Redis or Valkey
   bool stopped = false;                // the primary has sent what cannot be applied; the flow's error says what
   FullSyncPhase full_sync = FullSyncPhase::kNone;

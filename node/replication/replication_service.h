@@ -99,6 +99,7 @@ class ReplicationService final : public Replication, public FlowEvents {
   std::atomic<int64_t> last_backup_time_{0};
   std::atomic<int64_t> last_archived_time_{0};
   std::atomic<bool> stopping_{false};
+  std::atomic<bool> rescued_{false};  // This node was promoted while it held the last copy, and has been primary since.
   RoleDriver driver_;
 };
 

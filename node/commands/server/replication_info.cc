@@ -59,7 +59,7 @@ void AsReplica(const Node& node, const Config& config, const ReplicationInfo& in
   out->Add("slave_repl_offset:{}", offset);
   if (!up) out->Add("master_link_down_since_seconds:{}", down / 1000);
   // Sentinel would promote it, and then erase the primary's data with it.
-  out->Add("slave_priority:{}", info.lacks_writes ? 0 : config.replica_priority);
+  out->Add("slave_priority:{}", info.priority);
   out->Add("slave_read_only:1");
   out->Add("replica_announced:{}", config.replica_announced ? 1 : 0);
 }

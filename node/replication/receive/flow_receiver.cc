@@ -39,7 +39,8 @@ Replacement JudgeByAnswer(const FlowContext& context, const DataOrigin& origin, 
   const bool transient =
       answer.version >= kMessagesFlowVersion ? answer.transient : !own.appendonly && EffectiveSave(own).empty();
   // A partly replaced copy cannot be kept. And disabling persistence after the loss does not excuse that loss.
-  const bool expendable = context.host->loading() || (transient && !context.loop->copy().holds_last_copy());
+  const bool expendable =
+      context.host->loading() || (transient && !origin.promoted() && !context.loop->copy().holds_last_copy());
   if (!HasLostRecords({answer.end, answer.history}, OwnDataPosition(context))) return Replacement::kSameData;
   return expendable ? Replacement::kUnrelated : Replacement::kLastCopy;
 }

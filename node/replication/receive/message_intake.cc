@@ -15,7 +15,9 @@ bool MessageIntake::Take(std::string_view bytes) {
   if (context_.loop->config().cluster_enabled) return true;
   const size_t size = partial_.size() + bytes.size();
   if (size > kMaxRelayedBytes + kMaxFramePayload) return false;
-  if (size > partial_.capacity() && !storage::CheckAllocation(2 * size).ok()) return false;
+  // Every flow begins with a short frame of this type, which must not fail when memory is scarce.
+  const bool grows = !partial_.empty() && size > partial_.capacity();
+  if (grows && !storage::CheckAllocation(2 * size).ok()) return false;
   partial_ += bytes;
   std::string_view rest = partial_;
   for (std::vector<std::string_view> command; storage::TakeResp(&rest, &command);) {

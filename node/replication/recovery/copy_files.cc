@@ -80,8 +80,8 @@ void CopyFiles::UpdateStandaloneOrigin(bool following) {
   DataOrigin origin = copy_->origins().Of(0);
   if (!origin.known() || origin.history.empty() || node_->data().aside()) return;
   // A promoted node may restart with its old replicaof. That primary must then show that it has this node's writes.
-  if (!following && origin.run_id != node_->process().run_id) {
-    origin.run_id = node_->process().run_id;
+  if (!following && !origin.promoted()) {
+    origin.run_id = kPromotedRunId;
     copy_->origins().Set(0, origin);
   }
   origin.primary_id += "," + configured_primary_;

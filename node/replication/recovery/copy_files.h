@@ -4,6 +4,8 @@
 #define SKEIN_NODE_REPLICATION_RECOVERY_COPY_FILES_H_
 
 #include <cstdint>
+#include <functional>
+#include <utility>
 
 #include "bus/api/copy_report.h"
 #include "node/replication/host.h"
@@ -33,6 +35,8 @@ class CopyFiles {
     folder_id_.Clear();
     memory_.OnReplaced();
   }
+  // See OriginFile::AfterSave.
+  void AfterSave(std::function<void()> done) { origin_file_.AfterSave(std::move(done)); }
   void Stop() { origin_file_.Stop(); }
 
   // Called on the writer thread of the storage shard's log.

@@ -18,6 +18,9 @@ namespace skein::node {
 // The version of a log with this history that ends at `end`.
 bus::copies::LogVersion VersionOf(const std::vector<storage::Reign>& history, storage::Lsn end);
 
+// Takes the place of the run ID once a standalone replica has been promoted, and so may have writes of its own.
+inline constexpr char kPromotedRunId[] = "promoted";
+
 struct DataOrigin {
   std::string shard_id;    // as in CLUSTER MYSHARDID; empty outside a cluster
   std::string primary_id;  // the Upstream::name of the node that served the data, which may be this one
@@ -27,6 +30,7 @@ struct DataOrigin {
   storage::UnixMillis changed_ms = 0;  // of the last write received, by the primary's clock; 0: unknown
 
   bool known() const { return !run_id.empty(); }
+  bool promoted() const { return run_id == kPromotedRunId; }
 };
 
 // Classifies a full synchronization from process `run_id` of `primary`. Returns nullopt if the logs must decide.

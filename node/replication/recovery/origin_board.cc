@@ -18,6 +18,7 @@ void OriginBoard::Set(uint32_t shard, DataOrigin origin) {
   const storage::MutexLock lock(&mutex_);
   entries_[shard].origin = std::move(origin);
   entries_[shard].shared.reset();
+  entries_[shard].same_service = false;
   UpdateLacksCopy();
 }
 
@@ -32,7 +33,7 @@ void OriginBoard::UpdateLacksCopy() {
   for (const Entry& entry : entries_) {
     const DataOrigin& origin = entry.origin;
     const std::string& from = origin.shard_id.empty() ? origin.primary_id : origin.shard_id;
-    lacks |= source_.has_value() && (!origin.known() || from != *source_);
+    lacks |= source_.has_value() && (!origin.known() || (from != *source_ && !entry.same_service));
   }
   // All loops read its cache line.
   if (lacks != lacks_copy_->load()) lacks_copy_->store(lacks);
@@ -50,16 +51,14 @@ storage::Lsn OriginBoard::RankOf(uint32_t shard, storage::Lsn end) const {
 
 void OriginBoard::NoteKeys(const storage::Shard& shard) {
   if (shard.loading()) return;
-  uint64_t keys = 0, expiring = 0, expired = 0;
+  uint64_t keys = 0, expiring = 0;
   for (const uint32_t db : shard.database_ids()) {
     keys += shard.KeyCount(db);
     expiring += shard.ExpiringKeyCount(db);
-    if (shard.AverageTtlMillis(db) == 0) expired += shard.ExpiringKeyCount(db);
   }
   const storage::MutexLock lock(&mutex_);
   entries_[shard.index()].keys = keys;
   entries_[shard.index()].lasting_keys = keys - expiring;
-  entries_[shard.index()].live_keys = keys - expired;
 }
 
 void OriginBoard::SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms) {
@@ -115,9 +114,18 @@ void OriginBoard::Forget() {
   UpdateLacksCopy();
 }
 
-void OriginBoard::ForgetPrimary() {
+void OriginBoard::ForgetPrimary(bool same_service) {
   const storage::MutexLock lock(&mutex_);
-  for (Entry& entry : entries_) entry.origin.primary_id.clear();
+  for (Entry& entry : entries_) {
+    entry.origin.primary_id.clear();
+    entry.same_service = same_service && source_.has_value() && !lacks_copy_->load();
+  }
+  UpdateLacksCopy();
+}
+
+void OriginBoard::Distrust(const std::string& primary) {
+  const storage::MutexLock lock(&mutex_);
+  for (Entry& entry : entries_) entry.origin.primary_id = primary;
   UpdateLacksCopy();
 }
 

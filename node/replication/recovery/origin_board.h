@@ -36,7 +36,10 @@ class OriginBoard {
   // Clears the origins when the operator discards the data, so that a full synchronization may replace it.
   void Forget();
   // The operator has told this standalone node whom to follow, and so accepts whatever data that primary has.
-  void ForgetPrimary();
+  // `same_service` means that it succeeds the previous primary, so a copy of that one's data may still be served.
+  void ForgetPrimary(bool same_service);
+  // This standalone node is to follow the named primary only if that shows that it has all of this node's writes.
+  void Distrust(const std::string& primary);
   // Says whose data this node is meant to hold: the ID of a cluster's shard, or the name of a standalone primary.
   // nullopt means that the node is not a replica.
   void SetSource(std::optional<std::string> source);
@@ -46,8 +49,6 @@ class OriginBoard {
   bool has_keys() const { return Sum(&Entry::keys) != 0; }
   // The number of keys without a TTL.
   uint64_t lasting_keys() const { return Sum(&Entry::lasting_keys); }
-  // The same, plus the other keys of each database whose average TTL has not passed.
-  uint64_t live_keys() const { return Sum(&Entry::live_keys); }
   bool shard_has_slots() const;
   // Whether any flow refuses a full synchronization.
   bool refusing() const;
@@ -65,8 +66,9 @@ class OriginBoard {
  private:
   struct Entry {
     DataOrigin origin;
-    uint64_t keys = 0, lasting_keys = 0, live_keys = 0;
+    uint64_t keys = 0, lasting_keys = 0;
     bool refusing = false;
+    bool same_service = false;            // see ForgetPrimary
     storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
     std::optional<storage::Lsn> shared;   // see SetOutdated
   };

@@ -88,6 +88,15 @@ void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
   StartWriter();
 }
 
+void OriginFile::AfterSave(std::function<void()> done) {
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (!stopped_ && thread_.joinable() && (writing_ || pending_.has_value()))
+      return waiters_.push_back(std::move(done));
+  }
+  done();
+}
+
 void OriginFile::StartWriter() {
   const storage::MutexLock lock(&mutex_);
   if (stopped_ || !pending_.has_value() || thread_.joinable() || !start_retry_.Due()) return;
@@ -117,12 +126,20 @@ void OriginFile::Run() {
       if (!pending_.has_value()) return;
       text = std::move(*pending_);
       pending_.reset();
+      writing_ = true;
     }
     const absl::Status status = fs_->ReplaceFile(path_, text);
     LOG_IF(WARNING, !status.ok() && !failing)
         << status.message()
         << "; until this file can be written, a restart may leave this node unable to serve reads or be elected";
     failing = !status.ok();
+    std::vector<std::function<void()>> waiters;
+    {
+      const storage::MutexLock lock(&mutex_);
+      writing_ = false;
+      if (!pending_.has_value()) waiters.swap(waiters_);
+    }
+    for (const auto& done : waiters) done();
   }
 }
 

@@ -3,6 +3,7 @@
 #define SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -34,6 +35,8 @@ class OriginFile {
                                const std::vector<std::vector<storage::Reign>>& histories);
   // Loop 0. Writes in the background: at once if an origin has changed, and every `period_ms` if only its time has.
   void Save(std::vector<DataOrigin> origins, int64_t period_ms);
+  // Calls `done`, on any thread, once the write of what Save has queued has succeeded or failed.
+  void AfterSave(std::function<void()> done);
   // Completes the last write. Later calls of Save do nothing.
   void Stop();
 
@@ -51,7 +54,8 @@ class OriginFile {
   storage::Mutex mutex_;
   storage::CondVar changed_;
   std::optional<std::string> pending_ ABSL_GUARDED_BY(mutex_);  // a newer text replaces it
-  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false, writing_ ABSL_GUARDED_BY(mutex_) = false;
+  std::vector<std::function<void()>> waiters_ ABSL_GUARDED_BY(mutex_);
   storage::RetryTimer start_retry_ ABSL_GUARDED_BY(mutex_);
   storage::Thread thread_;  // started by the first write, under mutex_
 };

@@ -11,7 +11,7 @@ import pytest
 from conftest import skein_only
 from support import harness, redis_primary
 from support.lost_data import KEYS, await_following, await_status, write
-from support.replicas import caught_up, follow, frozen, linked, replication
+from support.replicas import caught_up, follow, frozen, held_keys, linked, replication
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -41,7 +41,7 @@ def wipe(node: harness.Node) -> None:
 def await_refusal(replica: harness.Node, keys: int = KEYS) -> str:
     status = await_status(replica, "keeps its copy")
     assert replication(replica)["holds_last_copy"] == "1" and not linked(replica)
-    assert replication(replica)["slave_priority"] == "0", "Sentinel would promote it"
+    assert replication(replica)["slave_priority"] == str(2**31 - 1), "Sentinel must prefer any other replica"
     assert replica.call("DBSIZE") == keys and status in replica.log_text()
     return status
 
@@ -247,14 +247,22 @@ def test_an_emptied_redis_does_not_erase_keys_with_a_ttl(make_node: Make) -> Non
     await_refusal(replica)
 
 
-def test_a_redis_whose_keys_have_expired_while_it_was_down_is_followed(make_node: Make) -> None:
+@pytest.mark.parametrize("seconds, wiped", [(86400, False), (60, True)], ids=["complete", "emptied"])
+def test_only_unexpired_keys_count_against_a_restarted_redis(make_node: Make, seconds: int, wiped: bool) -> None:
     primary = redis_primary.start_primary(make_node, "redis-7.0", **AOF)
-    replica = replica_of(make_node, primary)
-    primary.call("EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'brief' .. i, 1, 'PX', 1500) end", 0, 3 * KEYS)
-    await_that(lambda: replica.call("DBSIZE") == 4 * KEYS)
+    replica = make_node(replicaof=("127.0.0.1", primary.port), **SNAPSHOTS).start()
+    await_following(replica, primary, 0)
+    primary.call("SET", "session", 1, "EX", seconds)
+    primary.call("EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'brief' .. i, 1, 'PX', 1500) end", 0, KEYS)
+    await_that(lambda: held_keys(replica) == KEYS + 1)
     assert primary.terminate() == 0
-    await_that(lambda: replica.call("GET", "brief%d" % (3 * KEYS)) is None)
-    await_following(replica, primary.start(), KEYS)
+    await_that(lambda: replica.call("GET", "brief%d" % KEYS) is None)
+    if wiped:
+        wipe(primary)
+        primary.start()
+        await_refusal(replica, KEYS + 1)
+    else:
+        await_following(replica, primary.start(), 1)
 
 
 @pytest.mark.core
@@ -267,6 +275,51 @@ def test_a_promoted_node_that_restarts_with_its_old_replicaof_keeps_its_writes(m
     write(promoted, 5, "later")
     assert promoted.terminate() == 0
     await_refusal(promoted.start(), KEYS + 5)
+
+
+@pytest.mark.parametrize("kind", ["redis", "transient"])
+def test_a_node_that_crashes_after_its_promotion_keeps_its_writes(make_node: Make, kind: str) -> None:
+    primary = (redis_primary.start_primary(make_node, "redis-7.0", **AOF) if kind == "redis" else
+               make_node(**TRANSIENT).start())
+    promoted = replica_of(make_node, primary, {**AOF, "appendfsync": "always"})
+    promoted.call("REPLICAOF", "NO", "ONE")
+    assert " promoted " in (promoted.folder / "dump.rdb.origin").read_text()
+    write(promoted, 5, "later")
+    promoted.kill()
+    await_refusal(promoted.start(), KEYS + 5)
+
+
+def repoint_as_sentinel(node: harness.Node, primary: harness.Node) -> None:
+    with node.client() as client:
+        replies = client.pipeline([("CLIENT", "SETNAME", "sentinel-0a1b2c3d-cmd"), ("MULTI",),
+                                   ("SLAVEOF", "127.0.0.1", primary.port), ("EXEC",)])
+    assert replies[-1] == [b"OK"]
+
+
+@pytest.mark.parametrize("rescued", [False, True])
+def test_sentinel_does_not_discard_the_last_copy(make_node: Make, rescued: bool) -> None:
+    primary, sibling = make_node(**SNAPSHOTS).start(), make_node(**SNAPSHOTS).start()
+    replica = replica_of(make_node, primary)
+    wipe(primary)
+    primary.start()
+    await_refusal(replica)
+    if rescued:
+        replica.call("REPLICAOF", "NO", "ONE")
+    else:
+        follow(sibling, primary)
+        sibling.call("REPLICAOF", "NO", "ONE")
+    repoint_as_sentinel(replica, primary if rescued else sibling)
+    await_inquiries(primary if rescued else sibling)
+    await_refusal(replica)
+
+
+def test_a_replica_that_sentinel_has_repointed_still_has_its_copy(make_node: Make) -> None:
+    primary = make_node(**SNAPSHOTS).start()
+    replica, successor = replica_of(make_node, primary), make_node(**SNAPSHOTS).start()
+    successor.kill()
+    repoint_as_sentinel(replica, successor)
+    assert replica.call("DBSIZE") == KEYS and replication(replica)["slave_priority"] == "100"
+    await_following(replica, successor.start(), 0)
 
 
 @pytest.mark.parametrize("edited", [False, True])
