@@ -244,7 +244,9 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, 
   DeferInterrupts();
   if (replace && contents.demand.keys > 0) {
     if (databases.WillChange(contents.first_key.db)) contents.first_key.db = 0;  // it may not be selectable yet
-    RETURN_IF_ERROR(patience.Retry([&] { return target.CheckMayRestore(contents.first_key); }));
+    // FLUSHALL ignores key patterns, so the user must also be allowed a key that only ~* covers.
+    for (const Key& key : {contents.first_key, Key{contents.first_key.db, "\x01"}})
+      RETURN_IF_ERROR(patience.Retry([&] { return target.CheckMayRestore(key); }));
   }
   RETURN_IF_ERROR(databases.ChangeBeforeFlush());
   const absl::StatusOr<uint64_t> expired = Load(files, contents, arguments, target, databases, patience, output);

@@ -100,7 +100,7 @@ def test_restore_loads_the_files_that_it_has_verified(make_node: Factory, backup
     assert target.call("KEYS", "*") == [b"saved"]
 
 
-@pytest.mark.parametrize("rules", ["-restore", "resetkeys ~app:*"])
+@pytest.mark.parametrize("rules", ["-restore", "resetkeys ~app:*", "resetkeys ~saved*"])
 def test_a_user_who_cannot_restore_does_not_flush(make_node: Factory, backup: pathlib.Path, rules: str) -> None:
     target = with_key(make_node, "old")
     target.call("ACL", "SETUSER", "default", *rules.split())
