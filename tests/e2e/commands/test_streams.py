@@ -62,6 +62,7 @@ def test_a_replica_a_kill_and_a_file_for_redis(make_node: MakeNode, tmp_path: pa
     primary.kill()
     assert picture(primary.start()) == expected
     assert primary.call("MEMORY", "USAGE", "log:edges") > 2 << 20
+    primary.call("CONFIG", "SET", "rdb-listpack-backlen", "long")
     primary.call("SAVE")
     shutil.copy(tmp_path / "a" / "dump.rdb", tmp_path / "peer")
     with Peer(tmp_path / "peer", "--sanitize-dump-payload", "yes") as peer, peer.client() as theirs:

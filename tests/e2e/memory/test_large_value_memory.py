@@ -99,6 +99,7 @@ def test_atomic_migration_of_one_large_element(make_node: Make, kind: str, appen
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_a_migration_adds_one_copy_to_a_write(make_node: Make, appendonly: str) -> None:
     source, target, _, target_replica = two_shards(make_node, appendonly)
+    source.call("SET", KEY, 1)  # The target waits for its replica only if it has imported something.
     target_replica.freeze()
     begin(source, target, SLOT, SLOT)
     await_that(lambda: [job["state"] for job in jobs(target)] == ["waiting-for-paused"], lambda: jobs(source))

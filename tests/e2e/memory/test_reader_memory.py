@@ -110,6 +110,7 @@ def test_a_replica_of_redis(make: Make, make_node: Make) -> None:
 def test_both_ends_of_a_migration(make_node: Make) -> None:
     directives = {"client_loops": 1, "cluster_node_timeout": 60000, "repl_backlog_size": "1mb"}
     source, target, replica = clusters.form([make_node(**directives) for _ in range(3)], "PP1")
+    source.call("SET", KEY, 1)  # The target waits for its replica only if it has imported something.
     replica.freeze()  # so that the write happens during the migration
     begin(source, target, *[harness.key_slot(KEY)] * 2)
     await_that(lambda: [job["state"] for job in jobs(target)] == ["waiting-for-paused"], lambda: jobs(source))

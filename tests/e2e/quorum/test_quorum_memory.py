@@ -13,7 +13,7 @@ from conftest import skein_only
 from support import clusters, doctor, harness, migrations, scaled, unsharded
 from support.quorum import (PATIENT, QUORUM_TIMEOUT_ONLY, SAFE_NODE_TIMEOUT, MakeNode, await_in_sync, await_state,
                             await_value, await_verified, await_writable, cut_replication, field, form, logs)
-from support.replicas import follow, linked, replication
+from support.replicas import follow, held_keys, linked, replication
 from support.stateful_set import KEYS, Pods
 from support.sync_stream import ask, read_bulk, read_change
 from support.waits import await_that
@@ -294,7 +294,7 @@ def test_a_complete_snapshot_beats_an_outdated_copy_that_kept_running(make_node:
 
 def test_a_late_replica_gives_up_its_data_only_for_a_complete_snapshot(make_node: MakeNode) -> None:
     primary, late, _ = form(make_node, 1, 1, 1, **MEMORY, cluster_replace_lost_shards="yes")
-    primary.call("SET", "old", 1)
+    primary.call("MSET", "{old}1", 1, "{old}2", 2)
     cut_replication(late)
     late.freeze()
     await_in_sync(primary)
@@ -308,7 +308,7 @@ def test_a_late_replica_gives_up_its_data_only_for_a_complete_snapshot(make_node
     late.call("CONFIG", "SET", "masterauth", "")
     await_that(lambda: wire.has_held.is_set() and replication(late)["full_sync_phase"] != "none", late.log_text)
     assert "discarding this replica's copy" in late.log_text()
-    assert late.call("KEYS", "*") == [b"old"]
+    assert held_keys(late) == 2
     wire.limit = None
     await_in_sync(primary, late)
     assert late.call("KEYS", "*") == [b"new"]

@@ -316,9 +316,9 @@ def test_passwords_and_permissions(make_node: MakeNode) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("change", [("sentinel-tls", "yes"), ("port", "0")])
+@pytest.mark.parametrize("change", [("sentinel-tls", "yes"), ("port", "0", "tls-cluster", "no")])
 def test_tls_clients_are_given_the_tls_port(make_node: MakeNode, tmp_path: pathlib.Path,
-                                            change: tuple[str, str]) -> None:
+                                            change: tuple[str, ...]) -> None:
     site, tls_port = Site(tmp_path / "site"), harness.free_port()
     node = single(make_node, **site.directives(tls_port))
     assert sentinels.ask(node, ADDRESS[1])[1] == b"%d" % node.port
