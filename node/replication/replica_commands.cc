@@ -183,8 +183,8 @@ void ReplicationService::ReplicaOf(Call& call) {
   node_->settings().SetReplicaOf({upstream.host, std::to_string(upstream.port)});
   // The client's next INFO or ROLE must show the new role.
   auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
-  // Sentinel gives its connections such names. It never intends to discard the only copy of some writes.
-  const bool by_sentinel = call.session->state().name.starts_with("sentinel-");
+  // Unlike an operator, Sentinel never intends to discard the only copy of some writes.
+  const bool by_sentinel = call.session->state().from_redis_sentinel();
   node_->Post(0, [this, follow, by_sentinel, owed](LoopReplication&) {
     const bool last_copy = rescued_.exchange(false) || copy_.holds_last_copy();
     if (by_sentinel && last_copy) {

@@ -268,7 +268,8 @@ void Publisher::Deliver(Broker::Inbox* inbox) {
 
 void Publisher::CloseOverrun(Broker::Inbox* inbox) {
   for (ClientSession* s : connections_->sessions()) {
-    if (s->subscriber == nullptr || s->st.sentinel) continue;
+    // Redis Sentinel repeats its messages, and does not promote a replica while it is disconnected from it.
+    if (s->subscriber == nullptr || s->st.sentinel || s->st.from_redis_sentinel()) continue;
     const int64_t lost_ms = std::max(inbox->lost_all_ms, s->st.shard_channels != 0 ? inbox->lost_shard_channels_ms : 0);
     if (inbox->overrun.contains(s->subscriber.get()) || (s->st.subscribed() && s->subscriber->since_ms <= lost_ms)) {
       CloseForLoss(*s);

@@ -353,15 +353,19 @@ def test_promoting_an_outdated_node_again_does_not_erase_its_replica(make_node: 
     await_refusal(replica, KEYS + 5)
 
 
-def test_a_replica_that_refuses_its_primary_disconnects_subscribers(make_node: Make) -> None:
+def test_a_replica_that_refuses_its_primary_disconnects_subscribers_but_sentinel(make_node: Make) -> None:
     primary = make_node(**SNAPSHOTS).start()
     replica = replica_of(make_node, primary)
     wipe(primary)
     primary.start()
     await_refusal(replica)
-    with replica.client() as subscriber, pytest.raises(ConnectionError):
-        subscriber.call("SUBSCRIBE", "news")
-        subscriber.reply()
+    with replica.client() as sentinel, replica.client() as subscriber:
+        sentinel.call("CLIENT", "SETNAME", "sentinel-0a1b2c3d-pubsub")
+        sentinel.call("SUBSCRIBE", "__sentinel__:hello")
+        with pytest.raises(ConnectionError):
+            subscriber.call("SUBSCRIBE", "news")
+            subscriber.reply()
+        assert sentinel.call("PING") == [b"pong", b""]
 
 
 @pytest.mark.core
