@@ -231,8 +231,8 @@ def test_a_stalled_reader_is_closed_at_the_soft_limit(service: Service, connect:
     service.call("SET", "{a}large", VALUE * 20)
     service.entry.call("CONFIG", "SET", "client-output-buffer-limit", "normal 0 4mb 1")
     connect().send("GET", "{a}large")
+    poll_until(lambda: service.total("client_output_buffer_limit_disconnections") > 0, 30)
     poll_until(lambda: service.entry.info()["connected_clients"] == "1", 30)
-    assert service.total("client_output_buffer_limit_disconnections") > 0
 
 
 def test_a_request_may_take_most_of_the_limit(service: Service) -> None:

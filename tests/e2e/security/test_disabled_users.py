@@ -39,8 +39,10 @@ def test_clients_in_every_state_are_closed(make_node: MakeNode, tmp_path: pathli
         tracking.pipeline([["HELLO", 3], ["CLIENT", "TRACKING", "ON", "BCAST"]])
         monitor.call("MONITOR")
         operator.pipeline([line.split() for line in change])
-        assert operator.pipeline([["PUBLISH", "news", 1], ["RPUSH", "list", 1], ["LLEN", "list"]]) == [0, 1, 1]
+        # PUBLISH may count a subscriber that is closed but not yet freed. That it receives nothing is checked below.
+        assert operator.pipeline([["PUBLISH", "news", 1], ["RPUSH", "list", 1], ["LLEN", "list"]])[1:] == [1, 1]
         assert all(client.at_end() for client in clients[:-1])
+        await_that(lambda: operator.call("PUBLISH", "news", 2) == 0)
         await_that(lambda: b"user=app" not in operator.call("CLIENT", "LIST"))
 
 
