@@ -242,7 +242,7 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, 
     return absl::OkStatus();
   }
   DeferInterrupts();
-  if (replace && contents.demand.keys > 0) {
+  if (replace) {
     if (databases.WillChange(contents.first_key.db)) contents.first_key.db = 0;  // it may not be selectable yet
     // FLUSHALL ignores key patterns, so the user must also be allowed a key that only ~* covers.
     for (const Key& key : {contents.first_key, Key{contents.first_key.db, "\x01"}})

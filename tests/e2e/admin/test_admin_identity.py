@@ -108,6 +108,17 @@ def test_a_user_who_cannot_restore_does_not_flush(make_node: Factory, backup: pa
     assert target.call("DBSIZE") == 1
 
 
+def test_a_restricted_user_does_not_flush_with_an_empty_backup(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    admin("backup", at(make_node(cluster_enabled="no").start()), tmp_path / "empty")
+    target = with_key(make_node, "old")
+    target.call("ACL", "SETUSER", "default", "resetkeys", "~app:*")
+    assert "NOPERM" in admin("restore", tmp_path / "empty", at(target), "--replace", code=2)
+    assert target.call("DBSIZE") == 1
+    target.call("ACL", "SETUSER", "default", "allkeys")
+    admin("restore", tmp_path / "empty", at(target), "--replace")
+    assert target.call("DBSIZE") == 0
+
+
 def test_part_of_a_backup_replaces_nothing(make_cluster: Factory, tmp_path: pathlib.Path) -> None:
     node, folder = make_cluster(2)[0], tmp_path / "backup"
     admin("backup", at(node), folder)
