@@ -30,8 +30,11 @@ std::optional<size_t> ReadKilobyteField(const std::string& path, std::string_vie
 size_t CgroupMemoryLimit(const std::string& root) {
   size_t lowest = SIZE_MAX;
   for (const Cgroup& group : EnclosingCgroups("memory", root)) {
-    std::ifstream file(group.folder + (group.v2 ? "/memory.max" : "/memory.limit_in_bytes"));
-    if (size_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
+    // Beyond memory.high, the kernel throttles a process that has no swap almost to a standstill.
+    for (const char* name : {"/memory.max", "/memory.high", "/memory.limit_in_bytes"}) {
+      std::ifstream file(group.folder + name);
+      if (size_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
+    }
   }
   return lowest;
 }
