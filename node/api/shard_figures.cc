@@ -48,7 +48,7 @@ ShardFigures ShardFigures::Of(storage::Shard& shard) {
     d.keys += keys;
     d.expires += expires;
     d.partly_expires += shard.PartlyExpiringKeyCount(db);
-    d.ttl_weight += shard.AverageTtlMillis(db) * expires;
+    d.ttl_weight += shard.AverageTtlMillis(db, storage::WallClock()) * expires;
     const storage::Database& database = shard.keyspace().db(db);
     if (expires != 0) d.stale += StaleFraction(database) * static_cast<double>(expires);
     d.table_bytes += database.context().bytes;

@@ -122,9 +122,9 @@ uint64_t Shard::ExpiringKeyCount(uint32_t db) const { return keyspace().db(db).e
 
 uint64_t Shard::PartlyExpiringKeyCount(uint32_t db) const { return keyspace().db(db).partly_expiring_hashes(); }
 
-uint64_t Shard::AverageTtlMillis(uint32_t db) const {
+uint64_t Shard::AverageTtlMillis(uint32_t db, UnixMillis now) const {
   const UnixMillis mean = keyspace().db(db).mean_expiry();
-  return mean > context_.clock().now ? static_cast<uint64_t>(mean - context_.clock().now) : 0;
+  return mean > now ? static_cast<uint64_t>(mean - now) : 0;
 }
 
 uint64_t Shard::KeyCountInSlot(uint32_t db, uint16_t slot) const { return keyspace().KeyCountInSlot(db, slot); }

@@ -164,8 +164,8 @@ class Shard {
   bool HasWholeDatabase() const;
   uint64_t KeyCount(uint32_t db) const;  // expired but not yet deleted keys included, as in Redis
   uint64_t ExpiringKeyCount(uint32_t db) const;
-  uint64_t PartlyExpiringKeyCount(uint32_t db) const;  // hashes with fields that go by themselves
-  uint64_t AverageTtlMillis(uint32_t db) const;        // 0 if unknown
+  uint64_t PartlyExpiringKeyCount(uint32_t db) const;            // hashes with fields that go by themselves
+  uint64_t AverageTtlMillis(uint32_t db, UnixMillis now) const;  // 0 if unknown
   uint64_t KeyCountInSlot(uint32_t db, uint16_t slot) const;
   uint64_t KeyCountInSlot(uint16_t slot) const;  // of all databases
   // Up to `limit` keys of a slot.

@@ -237,17 +237,18 @@ TEST_F(ShardTest, ActiveExpirySaysWhenMoreIsDue) {
 }
 
 TEST_F(ShardTest, AverageTimeToLive) {
-  EXPECT_EQ(shard.AverageTtlMillis(0), 0u);
+  EXPECT_EQ(shard.AverageTtlMillis(0, kNow), 0u);
   Set("a", "v", kNow + 1000);
   Set("b", "v", kNow + 3000);
   Set("c");
-  EXPECT_EQ(shard.AverageTtlMillis(0), 2000u);
+  EXPECT_EQ(shard.AverageTtlMillis(0, kNow), 2000u);
+  EXPECT_EQ(shard.AverageTtlMillis(0, kNow + 500), 1500u);
   Run([&] { SetKeyExpiry(shard.context(), 0, "b", kNow + 5000); });
-  EXPECT_EQ(shard.AverageTtlMillis(0), 3000u);
+  EXPECT_EQ(shard.AverageTtlMillis(0, kNow), 3000u);
   Run([&] { shard.Delete(0, "b", "del", false); });
-  EXPECT_EQ(shard.AverageTtlMillis(0), 1000u);
+  EXPECT_EQ(shard.AverageTtlMillis(0, kNow), 1000u);
   Run([&] { ClearKeyExpiry(shard.context(), 0, "a"); });
-  EXPECT_EQ(shard.AverageTtlMillis(0), 0u);
+  EXPECT_EQ(shard.AverageTtlMillis(0, kNow), 0u);
 }
 
 TEST_F(ShardTest, RandomKeysAreAboutEven) {
