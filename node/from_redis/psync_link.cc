@@ -225,7 +225,8 @@ DataOrigin PsyncLink::Origin() const {
           .primary_id = primary_name_,
           .run_id = facts_.run_id.empty() ? announced_.replid : facts_.run_id,
           .history = log == nullptr ? std::vector<storage::Reign>() : log->history(),
-          .current_ms = loop().now_mono_ms()};
+          .current_ms = loop().now_mono_ms(),
+          .superseded_reign = superseded_reign_};
 }
 
 bool PsyncLink::Vet() {
@@ -238,7 +239,7 @@ bool PsyncLink::Vet() {
   Replacement relation = Replacement::kUnrelated;
   if (!announced_.replid.empty() && announced_.replid == position_.replid) {
     relation = Replacement::kSameData;
-  } else if (own.primary_id == offered.primary_id && own.run_id != offered.run_id && !host().loading() &&
+  } else if (own.known() && !own.waived && own.run_id != offered.run_id && !host().loading() &&
              MayHaveLostWrites(facts_, copy)) {
     relation = Replacement::kLastCopy;
   }
@@ -248,7 +249,12 @@ bool PsyncLink::Vet() {
     Fail(absl::FailedPreconditionError(std::string(verdict.refusal)));
     return false;
   }
-  if (verdict.keep_files && !announced_.replid.empty()) loop().copy().file_keeper().Request();
+  if (announced_.replid.empty()) return true;
+  if (verdict.keep_files) loop().copy().file_keeper().Request();
+  // The RDB file begins a new history. This node's replicas may follow it if it continues the data that they have.
+  const bool continues =
+      own.primary_id == primary_name_ && !own.waived && !own.promoted() && relation != Replacement::kLastCopy;
+  superseded_reign_ = !continues ? "" : own.superseded_reign.empty() ? own.first_reign() : own.superseded_reign;
   return true;
 }
 

@@ -86,7 +86,8 @@ class PsyncLink final : public RedisLink {
   size_t replies_left_ = 0;
   bool valkey_ = false;
   PrimaryFacts facts_;
-  RedisPosition announced_;  // by FULLRESYNC
+  std::string superseded_reign_;  // as of the last full synchronization; see DataOrigin
+  RedisPosition announced_;       // by FULLRESYNC
   std::optional<RdbTransfer> transfer_;
   std::unique_ptr<FullSync::Transfer> reload_;
   CommandReader reader_;

@@ -159,16 +159,10 @@ void ReplicationService::ReplicaOf(Call& call) {
       return call.reply->Error("ERR " + std::string(whole.message()));
     node_->settings().SetReplicaOf({});
     if (!following()) return call.reply->Ok();
-    rescued_.store(copy_.holds_last_copy());
     auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
-    return Promote(0, [this, owed](const absl::Status& status) {
-      node_->Post(0, [this, owed, status](LoopReplication&) {
-        files_.UpdateStandaloneOrigin(following());
-        files_.AfterSave([owed, status] {
-          owed->Complete([status](ReplyWriter& reply) {
-            status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
-          });
-        });
+    return Promote(0, [owed](const absl::Status& status) {
+      owed->Complete([status](ReplyWriter& reply) {
+        status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
       });
     });
   }
@@ -183,15 +177,9 @@ void ReplicationService::ReplicaOf(Call& call) {
   node_->settings().SetReplicaOf({upstream.host, std::to_string(upstream.port)});
   // The client's next INFO or ROLE must show the new role.
   auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
-  // Unlike an operator, Sentinel never intends to discard the only copy of some writes.
   const bool by_sentinel = call.session->state().from_redis_sentinel();
   node_->Post(0, [this, follow, by_sentinel, owed](LoopReplication&) {
-    const bool last_copy = rescued_.exchange(false) || copy_.holds_last_copy();
-    if (by_sentinel && last_copy) {
-      copy_.origins().Distrust(follow.primary.name());
-    } else if (role_.get()->primary != follow.primary) {
-      copy_.origins().ForgetPrimary(by_sentinel);
-    }
+    copy_.origins().Repoint(follow.primary.name(), by_sentinel);
     driver_.Handle(follow);
     owed->Complete([](ReplyWriter& reply) { reply.Ok(); });
   });

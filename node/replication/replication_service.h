@@ -26,7 +26,7 @@ class ReplicationService final : public Replication, public FlowEvents {
  public:
   // The flags are those of RoleMachine.
   ReplicationService(ReplicationHost* node, bool following, bool restarted)
-      : node_(node), driver_(node, &role_, &copy_, &replicas_, following, restarted) {}
+      : node_(node), driver_(node, &role_, &copy_, &files_, &replicas_, following, restarted) {}
 
   // ---- Replication
   void Follow(const Upstream& upstream) override { driver_.Post(role::Follow{upstream}); }
@@ -99,7 +99,6 @@ class ReplicationService final : public Replication, public FlowEvents {
   std::atomic<int64_t> last_backup_time_{0};
   std::atomic<int64_t> last_archived_time_{0};
   std::atomic<bool> stopping_{false};
-  std::atomic<bool> rescued_{false};  // This node was promoted while it held the last copy, and has been primary since.
   RoleDriver driver_;
 };
 

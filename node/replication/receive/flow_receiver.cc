@@ -34,6 +34,8 @@ storage::LogPosition OwnDataPosition(const FlowContext& context) {
 Replacement JudgeByAnswer(const FlowContext& context, const DataOrigin& origin, const LogsyncAnswer& answer) {
   const Upstream& peer = context.link->upstream;
   if (!peer.id.empty()) return JudgeByHistory(origin, peer, answer.history);
+  if (!answer.superseded_reign.empty() && answer.superseded_reign == origin.first_reign() && !origin.promoted())
+    return Replacement::kUnrelated;
   // Release 0.5.0 does not say whether it saves its data, so it is taken to be configured like its replica.
   const Config& own = context.loop->config();
   const bool transient =

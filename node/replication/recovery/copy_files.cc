@@ -39,8 +39,11 @@ void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis
     if (!config->replicaof.empty()) configured_primary_ = config->replicaof[0] + ":" + config->replicaof[1];
     // Only an address that the previous process has neither followed nor started with is a new choice of the operator.
     const std::vector<std::string> former = absl::StrSplit(origin.primary_id, ',', absl::SkipEmpty());
-    origin.primary_id = std::ranges::count(former, configured_primary_) != 0 ? configured_primary_ : "";
-    copy_->origins().Set(0, std::move(origin));
+    origin.waived = !configured_primary_.empty() && std::ranges::count(former, configured_primary_) == 0;
+    edited_primary_ = origin.waived;
+    origin.primary_id = origin.primary_id.substr(0, origin.primary_id.find(','));
+    // A promoted node may have lost its data, and must not pass for a copy then.
+    if (!origin.promoted() || copy_->origins().has_keys()) copy_->origins().Set(0, std::move(origin));
     if (!configured_primary_.empty()) copy_->origins().SetSource(configured_primary_);
     return;
   }
@@ -77,14 +80,13 @@ void CopyFiles::UpdateOrigins(const bus::Topology& topology) {
 }
 
 void CopyFiles::UpdateStandaloneOrigin(bool following) {
+  if (!copy_->origins().Of(0).known() || node_->data().aside()) return;
+  // A restart without replicaof is a promotion too.
+  if (!following) copy_->origins().NotePromotion(/*rescued=*/false);
   DataOrigin origin = copy_->origins().Of(0);
-  if (!origin.known() || origin.history.empty() || node_->data().aside()) return;
-  // A promoted node may restart with its old replicaof. That primary must then show that it has this node's writes.
-  if (!following && !origin.promoted()) {
-    origin.run_id = kPromotedRunId;
-    copy_->origins().Set(0, origin);
-  }
-  origin.primary_id += "," + configured_primary_;
+  // An edit of replicaof stays a new choice until that primary's data has arrived.
+  if (!origin.waived) edited_primary_ = false;
+  if (!edited_primary_) origin.primary_id += "," + configured_primary_;
   origin.current_ms = 0;  // Only elections need the age, so the file is written only when the origin changes.
   origin_file_.Save({std::move(origin)}, /*period_ms=*/0);
 }

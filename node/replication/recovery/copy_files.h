@@ -49,6 +49,7 @@ class CopyFiles {
   LocalCopy* const copy_;
   OriginFile origin_file_;
   std::string configured_primary_;  // the address in replicaof at startup, or empty
+  bool edited_primary_ = false;     // That address is new, and the data does not come from it yet.
   FolderId folder_id_;
   MemoryCopy memory_{node_, copy_, &folder_id_};
   SyncedOffsets synced_offsets_;

@@ -34,8 +34,7 @@ std::optional<Replacement> JudgeByIdentity(const DataOrigin& origin, const Upstr
   if (origin.shard_id != primary.shard_id) return Replacement::kOtherShard;
   // A process keeps its data even if its history starts again, as after CONFIG SET appendonly.
   if (origin.run_id == run_id) return Replacement::kSameData;
-  // The operator has chosen another primary.
-  if (primary.id.empty() && origin.primary_id != primary.name()) return Replacement::kUnrelated;
+  if (origin.waived) return Replacement::kUnrelated;
   return std::nullopt;
 }
 

@@ -18,8 +18,9 @@ namespace skein::node {
 // The version of a log with this history that ends at `end`.
 bus::copies::LogVersion VersionOf(const std::vector<storage::Reign>& history, storage::Lsn end);
 
-// Takes the place of the run ID once a standalone replica has been promoted, and so may have writes of its own.
-inline constexpr char kPromotedRunId[] = "promoted";
+// These take the place of the run ID once a standalone replica has been promoted, and so may have writes of its own.
+// A rescued node held the last copy at that time.
+inline constexpr char kPromotedRunId[] = "promoted", kRescuedRunId[] = "rescued";
 
 struct DataOrigin {
   std::string shard_id;    // as in CLUSTER MYSHARDID; empty outside a cluster
@@ -28,9 +29,16 @@ struct DataOrigin {
   std::vector<storage::Reign> history;
   int64_t current_ms = 0;  // when the data was last known to be current; CLOCK_MONOTONIC, negative before a reboot
   storage::UnixMillis changed_ms = 0;  // of the last write received, by the primary's clock; 0: unknown
+  // Standalone: the operator has chosen the present primary since, and so accepts whatever data it has.
+  bool waived = false;
+  // The first reign of an earlier copy of the same Redis primary, which this data has replaced without a loss.
+  std::string superseded_reign = {};
 
   bool known() const { return !run_id.empty(); }
-  bool promoted() const { return run_id == kPromotedRunId; }
+  bool rescued() const { return run_id == kRescuedRunId; }
+  bool promoted() const { return run_id == kPromotedRunId || rescued(); }
+  // In hexadecimal; empty without a history.
+  std::string first_reign() const { return history.empty() ? std::string() : history.front().IdHex(); }
 };
 
 // Classifies a full synchronization from process `run_id` of `primary`. Returns nullopt if the logs must decide.

@@ -20,7 +20,9 @@ TEST(DataOrigin, IdentityDecidesMostCases) {
   EXPECT_EQ(JudgeByIdentity(origin, PrimaryOf("primary", "other"), "run"), Replacement::kOtherShard);
   EXPECT_EQ(JudgeByIdentity(origin, PrimaryOf("primary", "shard"), "run"), Replacement::kSameData);
   EXPECT_EQ(JudgeByIdentity(origin, PrimaryOf("primary", "shard"), "restarted"), std::nullopt);
-  const DataOrigin standalone{"", "", "run", origin.history};
+  DataOrigin standalone{"", "elsewhere:1", "run", origin.history};
+  EXPECT_EQ(JudgeByIdentity(standalone, PrimaryOf("", ""), "restarted"), std::nullopt);
+  standalone.waived = true;
   EXPECT_EQ(JudgeByIdentity(standalone, PrimaryOf("", ""), "restarted"), Replacement::kUnrelated);
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "bus/api/command.h"
+#include "fmt/format.h"
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
 
@@ -90,12 +91,21 @@ void LostDataFailover::ReportStandalone() {
   // Subscribers get none of the primary's messages for as long as this lasts.
   Broker& broker = node_->flows_of(0).locks()->outbox().broker();
   EventLoop::Current()->WakeLater(broker.NoteLossUpstream(ReadMonoMs()));
-  SetStatus(
+  const DataOrigin origin = copy_->origins().Of(0);
+  std::string status =
       "after a restart, the primary may lack writes that this replica has; this replica keeps its copy and does not "
       "replicate. To keep this copy, run REPLICAOF NO ONE here and make the primary a replica of this node, which "
-      "discards the writes that only the primary has. To discard this copy, run REPLICAOF NO ONE and then "
-      "REPLICAOF " +
-      primary->host + " " + std::to_string(primary->port) + " here");
+      "discards the writes that only the primary has.";
+  if (!origin.promoted() && origin.primary_id != primary->name()) {
+    const std::string_view source = origin.primary_id;
+    const size_t colon = source.rfind(':');
+    status = fmt::format(
+        "this replica followed {} before it restarted, and the primary in replicaof lacks that data; this replica "
+        "keeps its copy and does not replicate. To keep this copy, run REPLICAOF {} {} here, and correct replicaof.",
+        source, source.substr(0, colon), source.substr(colon + 1));
+  }
+  SetStatus(fmt::format("{} To discard this copy, run REPLICAOF NO ONE and then REPLICAOF {} {} here", status,
+                        primary->host, primary->port));
 }
 
 void LostDataFailover::SetStatus(std::string status) {

@@ -33,7 +33,7 @@ void OriginBoard::UpdateLacksCopy() {
   for (const Entry& entry : entries_) {
     const DataOrigin& origin = entry.origin;
     const std::string& from = origin.shard_id.empty() ? origin.primary_id : origin.shard_id;
-    lacks |= source_.has_value() && (!origin.known() || (from != *source_ && !entry.same_service));
+    lacks |= source_.has_value() && (!origin.known() || ((from != *source_ || origin.waived) && !entry.same_service));
   }
   // All loops read its cache line.
   if (lacks != lacks_copy_->load()) lacks_copy_->store(lacks);
@@ -114,19 +114,27 @@ void OriginBoard::Forget() {
   UpdateLacksCopy();
 }
 
-void OriginBoard::ForgetPrimary(bool same_service) {
+void OriginBoard::Repoint(const std::string& primary, bool by_sentinel) {
   const storage::MutexLock lock(&mutex_);
-  for (Entry& entry : entries_) {
-    entry.origin.primary_id.clear();
-    entry.same_service = same_service && source_.has_value() && !lacks_copy_->load();
+  Entry& entry = entries_.front();
+  DataOrigin& origin = entry.origin;
+  if (by_sentinel && !origin.waived && (entry.refusing || origin.rescued())) {
+    // Unlike an operator, Sentinel never intends to discard the only copy of some writes.
+    origin.primary_id = primary;
+  } else if (source_ != primary) {
+    // A replica that returns to the source of its data is protected as if it had never left.
+    origin.waived = !source_.has_value() || origin.primary_id != primary;
+    entry.same_service = by_sentinel && source_.has_value() && !lacks_copy_->load();
   }
   UpdateLacksCopy();
 }
 
-void OriginBoard::Distrust(const std::string& primary) {
+void OriginBoard::NotePromotion(bool rescued) {
   const storage::MutexLock lock(&mutex_);
-  for (Entry& entry : entries_) entry.origin.primary_id = primary;
-  UpdateLacksCopy();
+  DataOrigin& origin = entries_.front().origin;
+  if (!origin.known() || origin.waived) origin.primary_id = source_.value_or(origin.primary_id);
+  origin.run_id = rescued || (origin.rescued() && !origin.waived) ? kRescuedRunId : kPromotedRunId;
+  origin.waived = false;
 }
 
 DataOrigin OriginBoard::Of(uint32_t shard) const {

@@ -35,11 +35,10 @@ class OriginBoard {
   void OnTopology(const bus::Topology& topology);
   // Clears the origins when the operator discards the data, so that a full synchronization may replace it.
   void Forget();
-  // The operator has told this standalone node whom to follow, and so accepts whatever data that primary has.
-  // `same_service` means that it succeeds the previous primary, so a copy of that one's data may still be served.
-  void ForgetPrimary(bool same_service);
-  // This standalone node is to follow the named primary only if that shows that it has all of this node's writes.
-  void Distrust(const std::string& primary);
+  // This standalone node has been told to follow the named primary. Call before SetSource.
+  void Repoint(const std::string& primary, bool by_sentinel);
+  // This standalone node becomes a primary. `rescued` means that it held the last copy.
+  void NotePromotion(bool rescued);
   // Says whose data this node is meant to hold: the ID of a cluster's shard, or the name of a standalone primary.
   // nullopt means that the node is not a replica.
   void SetSource(std::optional<std::string> source);
@@ -68,7 +67,7 @@ class OriginBoard {
     DataOrigin origin;
     uint64_t keys = 0, lasting_keys = 0;
     bool refusing = false;
-    bool same_service = false;            // see ForgetPrimary
+    bool same_service = false;            // Sentinel has named a successor of the primary, so reads continue.
     storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
     std::optional<storage::Lsn> shared;   // see SetOutdated
   };

@@ -15,24 +15,23 @@ namespace {
 
 constexpr char kOriginHeader[] = "skein-data-origin 1";
 constexpr uint64_t kMaxOriginFileSize = 1 << 20;
+constexpr int64_t kOriginRetryMs = 1000;
 
 int64_t UnixOffsetMs() { return ReadClockNanos(CLOCK_REALTIME) / 1'000'000 - ReadMonoMs(); }
 
-std::string FirstReignId(const DataOrigin& origin) {
-  return origin.history.empty() ? std::string() : origin.history.front().IdHex();
-}
-
 bool SameButForTime(const DataOrigin& a, const DataOrigin& b) {
   return a.shard_id == b.shard_id && a.primary_id == b.primary_id && a.run_id == b.run_id &&
-         FirstReignId(a) == FirstReignId(b);
+         a.first_reign() == b.first_reign();
 }
 
 DataOrigin DecodeOrigin(const std::string& line, const std::vector<storage::Reign>& history, int64_t unix_offset_ms) {
   const std::vector<std::string> words = absl::StrSplit(line, ' ');
   int64_t unix_ms = 0;
   if (words.size() != 5 || !absl::SimpleAtoi(words[4], &unix_ms) || unix_ms < 0) return {};
-  if (std::ranges::find(history, words[3], &storage::Reign::IdHex) == history.end()) return {};
-  return {words[0], words[1], words[2], history, unix_ms - unix_offset_ms};
+  const DataOrigin origin{words[0], words[1], words[2], history, unix_ms - unix_offset_ms};
+  // A promoted node has writes of its own, whatever has become of its log.
+  const bool same_log = std::ranges::find(history, words[3], &storage::Reign::IdHex) != history.end();
+  return same_log || origin.promoted() ? origin : DataOrigin();
 }
 
 }  // namespace
@@ -40,11 +39,11 @@ DataOrigin DecodeOrigin(const std::string& line, const std::vector<storage::Reig
 std::string EncodeOrigins(const std::vector<DataOrigin>& origins, int64_t unix_offset_ms) {
   std::string text = absl::StrCat(kOriginHeader, "\n");
   for (const DataOrigin& origin : origins) {
-    if (!origin.known() || origin.history.empty()) {
+    if (!origin.known() || (origin.history.empty() && !origin.promoted())) {
       text += "-\n";
       continue;
     }
-    absl::StrAppend(&text, origin.shard_id, " ", origin.primary_id, " ", origin.run_id, " ", FirstReignId(origin), " ",
+    absl::StrAppend(&text, origin.shard_id, " ", origin.primary_id, " ", origin.run_id, " ", origin.first_reign(), " ",
                     origin.current_ms + unix_offset_ms, "\n");
   }
   return text;
@@ -72,7 +71,8 @@ std::vector<DataOrigin> OriginFile::Load(const storage::DataSetOptions& options,
 
 void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
   const int64_t now = ReadMonoMs();
-  if (std::ranges::equal(origins, saved_, SameButForTime) &&
+  const bool retries = failing_.load() && now - saved_ms_ >= kOriginRetryMs;
+  if (!retries && std::ranges::equal(origins, saved_, SameButForTime) &&
       (now - saved_ms_ < period_ms ||
        std::ranges::equal(origins, saved_, {}, &DataOrigin::current_ms, &DataOrigin::current_ms))) {
     return StartWriter();
@@ -117,7 +117,6 @@ void OriginFile::Stop() {
 }
 
 void OriginFile::Run() {
-  bool failing = false;
   while (true) {
     std::string text;
     {
@@ -129,10 +128,10 @@ void OriginFile::Run() {
       writing_ = true;
     }
     const absl::Status status = fs_->ReplaceFile(path_, text);
-    LOG_IF(WARNING, !status.ok() && !failing)
+    LOG_IF(WARNING, !status.ok() && !failing_.load())
         << status.message()
         << "; until this file can be written, a restart may leave this node unable to serve reads or be elected";
-    failing = !status.ok();
+    failing_.store(!status.ok());
     std::vector<std::function<void()>> waiters;
     {
       const storage::MutexLock lock(&mutex_);

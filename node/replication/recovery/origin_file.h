@@ -2,6 +2,7 @@
 #ifndef SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_
 #define SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -34,6 +35,7 @@ class OriginFile {
   std::vector<DataOrigin> Load(const storage::DataSetOptions& options, const std::string& path,
                                const std::vector<std::vector<storage::Reign>>& histories);
   // Loop 0. Writes in the background: at once if an origin has changed, and every `period_ms` if only its time has.
+  // A failed write is repeated.
   void Save(std::vector<DataOrigin> origins, int64_t period_ms);
   // Calls `done`, on any thread, once the write of what Save has queued has succeeded or failed.
   void AfterSave(std::function<void()> done);
@@ -50,6 +52,7 @@ class OriginFile {
   // What Save last queued, and when.
   std::vector<DataOrigin> saved_;
   int64_t saved_ms_ = 0;
+  std::atomic<bool> failing_{false};  // The last write has failed.
 
   storage::Mutex mutex_;
   storage::CondVar changed_;

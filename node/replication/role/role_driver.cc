@@ -14,11 +14,12 @@
 
 namespace skein::node {
 
-RoleDriver::RoleDriver(ReplicationHost* node, RoleStatus* status, LocalCopy* copy, ReplicaSet* replicas, bool following,
-                       bool restarted)
+RoleDriver::RoleDriver(ReplicationHost* node, RoleStatus* status, LocalCopy* copy, CopyFiles* files,
+                       ReplicaSet* replicas, bool following, bool restarted)
     : node_(node),
       status_(status),
       copy_(copy),
+      files_(files),
       replicas_(replicas),
       machine_(following, restarted),
       guard_{.catching_up = restarted, .replica = following},
@@ -31,6 +32,7 @@ void RoleDriver::Post(role::Event event) {
 }
 
 void RoleDriver::Promote(uint64_t epoch, Done done) {
+  if (waiting_.empty()) rescuing_ = copy_->holds_last_copy();
   waiting_.emplace(epoch, std::move(done));
   Handle(role::Promote{epoch});
 }
@@ -142,15 +144,22 @@ void RoleDriver::Do(const role::BeginReigns& effect) {
     for (const auto& [shard, end] : loop.home().BeginReigns(effect.epoch, effect.first_epoch, restored, error))
       (*ends)[shard] = end;
   };
-  const Done report = [this, turn = effect.turn](const absl::Status& status) {
+  // The node may restart with its old replicaof, so the promotion is saved before the first write is accepted.
+  const bool saves_promotion = !node_->config()->cluster_enabled && !waiting_.empty();
+  const Done report = [this, saves_promotion, turn = effect.turn](const absl::Status& status) {
     if (status.ok()) storage::KillPoint("reign.durable");
-    Post(role::ReignsBegun{turn, status});
+    const auto post = [this, turn, status] { Post(role::ReignsBegun{turn, status}); };
+    saves_promotion ? files_->AfterSave(post) : post();
   };
-  node_->PostToAll(begin, [this, ends, errors, report, turn = effect.turn] {
+  node_->PostToAll(begin, [this, ends, errors, report, saves_promotion, turn = effect.turn] {
     if (turn != machine_.turn()) return;
     if (const std::string error = std::ranges::max(*errors); !error.empty())
       return report(absl::FailedPreconditionError(error));
     storage::KillPoint("reign.begun");
+    if (saves_promotion) {
+      copy_->origins().NotePromotion(rescuing_);
+      files_->UpdateStandaloneOrigin(/*following=*/false);
+    }
     storage::Flows* const flows = node_->data().flows();
     flows == nullptr ? report(absl::OkStatus()) : flows->ListReigns(*ends, report);
   });

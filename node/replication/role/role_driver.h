@@ -12,6 +12,7 @@
 #include "node/replication/host.h"
 #include "node/replication/receive/local_copy.h"
 #include "node/replication/receive/shape_change.h"
+#include "node/replication/recovery/copy_files.h"
 #include "node/replication/role/role_machine.h"
 #include "node/replication/role/role_status.h"
 #include "node/replication/send/replica_set.h"
@@ -24,8 +25,8 @@ class RoleDriver {
   using Done = std::function<void(const absl::Status&)>;
 
   // The pointers must outlive this. The flags are those of RoleMachine.
-  RoleDriver(ReplicationHost* node, RoleStatus* status, LocalCopy* copy, ReplicaSet* replicas, bool following,
-             bool restarted);
+  RoleDriver(ReplicationHost* node, RoleStatus* status, LocalCopy* copy, CopyFiles* files, ReplicaSet* replicas,
+             bool following, bool restarted);
 
   // ---- Any thread
   void Post(role::Event event);
@@ -58,10 +59,12 @@ class RoleDriver {
   ReplicationHost* const node_;
   RoleStatus* const status_;
   LocalCopy* const copy_;
+  CopyFiles* const files_;
   ReplicaSet* const replicas_;
   role::RoleMachine machine_;
   std::multimap<uint64_t, Done> waiting_;  // for promotions, by epoch
   std::optional<int64_t> asked_ms_;        // the first Ask
+  bool rescuing_ = false;                  // This node held the last copy when the waiting promotions began.
   RoleGuard guard_;                        // as last sent to the loops
   std::atomic<bool> lacks_replicas_{false};
   int64_t next_reshape_ms_ = 0;

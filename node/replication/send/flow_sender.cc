@@ -122,6 +122,7 @@ void FlowSender::Start() {
     }
     answer.follows = *follows;
     answer.transient = !loop_->config().appendonly && EffectiveSave(loop_->config()).empty();
+    answer.superseded_reign = copy.origins().Of(host_->index).superseded_reign;
     answer.primary_id = loop_->node().replication_id();
     Answer(answer);
     storage::KillPoint("flow.told");

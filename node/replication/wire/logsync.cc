@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kWords = 10;
 constexpr size_t kMaxAddress = 256;
-constexpr std::string_view kTransientSuffix = " transient";
+constexpr std::string_view kTransientSuffix = " transient", kSupersedesWord = " supersedes ";
 // What a manifest can say.
 constexpr uint64_t kMaxShards = 1024, kMaxDatabases = storage::kWholeDatabase - 1;
 
@@ -142,6 +142,8 @@ std::string EncodeAnswer(const LogsyncAnswer& a) {
     absl::StrAppend(&line, " ", a.end, " ", HistoryText(a.history), " ", a.follows.empty() ? "-" : a.follows);
     if (a.snapshot_ms != 0) absl::StrAppend(&line, " ", a.snapshot_ms);
     if (a.version >= kMessagesFlowVersion && a.transient) line += kTransientSuffix;
+    if (a.version >= kMessagesFlowVersion && !a.superseded_reign.empty())
+      absl::StrAppend(&line, std::string(kSupersedesWord), a.superseded_reign);
   }
   return line;
 }
@@ -173,6 +175,11 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
     if (!Number(TakeUntil(&line, ' '), &a.shards, kMaxShards) || a.shards == 0) return bad();
     if (!Number(line, &a.databases, kMaxDatabases) || a.databases == 0) return bad();
   } else if (a.kind == LogsyncAnswer::Kind::kKnows) {
+    if (const size_t at = line.find(kSupersedesWord); a.version >= kMessagesFlowVersion && at != line.npos) {
+      a.superseded_reign = line.substr(at + kSupersedesWord.size());
+      if (!storage::ParseReignId(a.superseded_reign).has_value()) return bad();
+      line = line.substr(0, at);
+    }
     a.transient = a.version >= kMessagesFlowVersion && line.ends_with(kTransientSuffix);
     if (a.transient) line.remove_suffix(kTransientSuffix.size());
     if (!Number(TakeUntil(&line, ' '), &a.end)) return bad();

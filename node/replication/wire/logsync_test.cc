@@ -116,12 +116,16 @@ TEST(Logsync, AnswersComeBack) {
     a.end = history.empty() ? 0 : 1234;
     a.history = history;
     a.follows = history.empty() ? "" : std::string(40, 'c');
+    a.transient = !history.empty();
+    a.superseded_reign = history.empty() ? "" : history.front().IdHex();
     const auto back = DecodeAnswer(EncodeAnswer(a));
     ASSERT_TRUE(back.ok());
     EXPECT_EQ(back->kind, a.kind);
     EXPECT_EQ(back->end, a.end);
     EXPECT_EQ(back->history, a.history);
     EXPECT_EQ(back->follows, a.follows);
+    EXPECT_EQ(back->transient, a.transient);
+    EXPECT_EQ(back->superseded_reign, a.superseded_reign);
     EXPECT_EQ(back->primary_id, a.primary_id);
   }
   for (const char* rest :

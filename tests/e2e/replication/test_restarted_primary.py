@@ -1,18 +1,22 @@
 """A standalone replica keeps its copy when its primary restarts without writes that the replica has."""
 
 import os
+import pathlib
 import re
 import shutil
+import subprocess
 from collections.abc import Callable
 from typing import Any
 
 import pytest
 
+import peers
+import resp
 from conftest import skein_only
 from support import harness, redis_primary
 from support.lost_data import KEYS, await_following, await_status, write
 from support.replicas import caught_up, follow, frozen, held_keys, linked, replication
-from support.waits import await_that
+from support.waits import await_that, poll_until
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -289,6 +293,66 @@ def test_a_node_that_crashes_after_its_promotion_keeps_its_writes(make_node: Mak
     await_refusal(promoted.start(), KEYS + 5)
 
 
+@pytest.mark.parametrize("saved", [True, False])
+def test_a_node_that_was_promoted_without_a_copy_keeps_its_writes(make_node: Make, saved: bool) -> None:
+    primary = make_node(**SNAPSHOTS).start()
+    promoted = replica_of(make_node, primary)
+    primary.kill()
+    promoted.kill()
+    promoted.start().call("REPLICAOF", "NO", "ONE")
+    write(promoted, 5, "later")
+    if saved:
+        assert promoted.terminate() == 0
+        primary.start()
+        await_refusal(promoted.start(), 5)
+    else:
+        promoted.kill()
+        with pytest.raises(resp.Error, match="LOADING"):
+            promoted.start().call("GET", "later0")
+        await_following(promoted, primary.start(), 0)
+
+
+def test_a_promotion_is_saved_once_the_file_can_be_written(make_node: Make) -> None:
+    primary = make_node(**SNAPSHOTS).start()
+    promoted = replica_of(make_node, primary)
+    file = promoted.folder / "dump.rdb.origin"
+    await_that(file.exists)
+    file.unlink()
+    file.mkdir()
+    assert promoted.call("REPLICAOF", "NO", "ONE") == b"OK"
+    file.rmdir()
+    await_that(lambda: file.exists() and " promoted " in file.read_text())
+
+
+@pytest.mark.parametrize("restart", ["clean", "crash", "emptied-redis"])
+def test_the_end_of_a_chain_follows_a_restarted_replica_of_redis(make_node: Make, restart: str) -> None:
+    primary = redis_primary.start_primary(make_node, "redis-7.0", **SNAPSHOTS)
+    middle = replica_of(make_node, primary)
+    last = make_node(replicaof=("127.0.0.1", middle.port), **SNAPSHOTS).start()
+    middle.call("SAVE")
+    write(primary, 1, "later")
+    await_following(last, middle, KEYS + 1)
+    with frozen(last):
+        if restart == "clean":
+            assert middle.terminate() == 0
+        elif restart == "crash":
+            middle.kill()
+        else:
+            wipe(middle)
+            wipe(primary)
+            primary.start()
+        write(primary, 5, "new")
+        await_following(middle.start(), primary, 5 if restart == "emptied-redis" else KEYS + 6)
+    if restart == "emptied-redis":
+        await_refusal(last, KEYS + 1)
+        assert middle.terminate() == 0
+        await_following(middle.start(), primary, 5)
+        await_inquiries(middle)
+        await_refusal(last, KEYS + 1)
+    else:
+        await_following(last, middle, KEYS + 6)
+
+
 def repoint_as_sentinel(node: harness.Node, primary: harness.Node) -> None:
     with node.client() as client:
         replies = client.pipeline([("CLIENT", "SETNAME", "sentinel-0a1b2c3d-cmd"), ("MULTI",),
@@ -296,8 +360,8 @@ def repoint_as_sentinel(node: harness.Node, primary: harness.Node) -> None:
     assert replies[-1] == [b"OK"]
 
 
-@pytest.mark.parametrize("rescued", [False, True])
-def test_sentinel_does_not_discard_the_last_copy(make_node: Make, rescued: bool) -> None:
+@pytest.mark.parametrize("rescued, restarted", [(False, False), (True, False), (True, True)])
+def test_sentinel_does_not_discard_the_last_copy(make_node: Make, rescued: bool, restarted: bool) -> None:
     primary, sibling = make_node(**SNAPSHOTS).start(), make_node(**SNAPSHOTS).start()
     replica = replica_of(make_node, primary)
     wipe(primary)
@@ -308,9 +372,41 @@ def test_sentinel_does_not_discard_the_last_copy(make_node: Make, rescued: bool)
     else:
         follow(sibling, primary)
         sibling.call("REPLICAOF", "NO", "ONE")
+    if restarted:
+        assert replica.terminate() == 0
+        del replica.directives["replicaof"]
+        replica.start()
     repoint_as_sentinel(replica, primary if rescued else sibling)
     await_inquiries(primary if rescued else sibling)
     await_refusal(replica)
+
+
+@pytest.mark.slow
+@pytest.mark.extras
+def test_a_real_sentinel_promotes_the_last_copy_and_never_discards_it(make_node: Make, tmp_path: pathlib.Path) -> None:
+    primary = make_node(**SNAPSHOTS).start()
+    replica = replica_of(make_node, primary)
+    port, file = harness.free_port(), tmp_path / "sentinel.conf"
+    file.write_text("bind 127.0.0.1\nport %d\nsentinel monitor m 127.0.0.1 %d 1\n" % (port, primary.port))
+
+    def sentinel(*words: str) -> Any:
+        with resp.Client(port) as client:
+            return client.call("SENTINEL", *words)
+
+    with subprocess.Popen([peers.redis(), file, "--sentinel"], cwd=tmp_path, stdout=subprocess.DEVNULL) as running:
+        try:
+            await_that(lambda: len(sentinel("REPLICAS", "m")) == 1)
+            wipe(primary)
+            primary.start()
+            await_refusal(replica)
+            replica.call("REPLICAOF", "NO", "ONE")
+            poll_until(lambda: replication(replica)["role"] == "slave", 60)
+            await_refusal(replica)
+            await_that(lambda: sentinel("FAILOVER", "m") == b"OK")
+            poll_until(lambda: replication(primary)["role"] == "slave", 60)
+            await_following(primary, replica, KEYS)
+        finally:
+            running.kill()
 
 
 def test_a_replica_that_sentinel_has_repointed_still_has_its_copy(make_node: Make) -> None:
@@ -322,19 +418,40 @@ def test_a_replica_that_sentinel_has_repointed_still_has_its_copy(make_node: Mak
     await_following(replica, successor.start(), 0)
 
 
-@pytest.mark.parametrize("edited", [False, True])
-def test_only_an_edited_replicaof_lets_a_repointed_replica_lose_its_copy(make_node: Make, edited: bool) -> None:
+@pytest.mark.parametrize("remedy", ["edit", "keep", "discard"])
+def test_a_repointed_replica_neither_serves_nor_loses_its_copy_after_a_restart(make_node: Make, remedy: str) -> None:
     first, second, third = (make_node(**SNAPSHOTS).start() for _ in range(3))
     replica = replica_of(make_node, first)
     write(second, KEYS + 5)
     follow(replica, second)
     await_following(replica, second, KEYS + 5)
     assert replica.terminate() == 0
-    if edited:
+    if remedy == "edit":
         replica.directives["replicaof"] = ("127.0.0.1", third.port)
-        await_following(replica.start(), third, 0)
-    else:
-        await_refusal(replica.start(), KEYS + 5)
+        return await_following(replica.start(), third, 0)
+    await_status(replica.start(), "keeps its copy")
+    assert replica.terminate() == 0
+    status = await_status(replica.start(), "keeps its copy")
+    with pytest.raises(resp.Error, match="LOADING"):
+        replica.call("GET", "key0")
+    assert held_keys(replica) == KEYS + 5
+    if remedy == "discard":
+        discard(replica, status)
+        return await_following(replica, first, KEYS)
+    assert replica.call(*re.findall(r"REPLICAOF \S+ \S+", status)[0].split()) == b"OK"
+    await_following(replica, second, KEYS + 5)
+
+
+def test_an_edited_replicaof_applies_after_several_restarts(make_node: Make) -> None:
+    first, second = make_node(**SNAPSHOTS).start(), make_node(**SNAPSHOTS).start()
+    replica = replica_of(make_node, first)
+    second.kill()
+    replica.directives["replicaof"] = ("127.0.0.1", second.port)
+    for _ in range(2):
+        assert replica.terminate() == 0
+        replica.start()
+        await_that(lambda: replication(replica).get("flow0_error"))
+    await_following(replica, second.start(), 0)
 
 
 @pytest.mark.core
