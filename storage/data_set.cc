@@ -14,6 +14,7 @@
 #include "storage/data_set_saver.h"
 #include "storage/folder/flip.h"
 #include "storage/folder/key_use_file.h"
+#include "storage/folder/known_snapshots.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/log_set.h"
 #include "storage/folder/manifest.h"
@@ -22,6 +23,7 @@
 #include "storage/folder/unit_recovery.h"
 #include "storage/import/import.h"
 #include "storage/log_switch.h"
+#include "storage/offline/reshard.h"
 #include "storage/reload.h"
 #include "storage/settle.h"
 #include "storage/shard/eviction.h"
@@ -39,7 +41,7 @@ absl::Status CheckUsedDatabases(const DataSetOptions& options, const std::vector
         "export, and start from that file in an empty directory" +
         SeeRunbook("back-to-redis"));
   }
-  for (uint32_t db = options.databases; db-- > 0;) {
+  for (uint32_t db = shards.front()->databases(); db-- > 0;) {
     if (std::ranges::all_of(shards, [db](const auto& shard) { return shard->KeyCount(db) == 0; })) continue;
     const absl::Status status = CheckImportDatabase(options, db);
     if (status.ok()) break;
@@ -113,7 +115,7 @@ class DataSetImpl : public DataSet {
   absl::Status EndLogs() { return switch_.EndBeforeServing(AllShards()); }
 
   // Without logs: what the RDB file holds, if there is one. Replication continues from `positions`, if there are any.
-  absl::Status LoadRdb(const DataSetOptions& options, const std::vector<SavedPosition>& positions) {
+  absl::Status LoadRdb(const DataSetOptions& options, const std::vector<LogPosition>& positions) {
     const std::string path = JoinPath(options.dir, options.save.rdb_name);
     const auto started = std::chrono::steady_clock::now();
     report_.restored = !positions.empty();
@@ -121,7 +123,7 @@ class DataSetImpl : public DataSet {
     const absl::StatusOr<ImportReport> report =
         report_.restored ? ReadRdbFile(options, path, /*now=*/0, shards_) : ReadRdbIfThere(options, path, shards_);
     if (!report.ok()) return report.status();
-    for (size_t i = 0; i < positions.size(); ++i) switch_.Resume(shards_[i].get(), positions[i].position);
+    for (size_t i = 0; i < positions.size(); ++i) switch_.Resume(shards_[i].get(), positions[i]);
     for (const std::unique_ptr<Shard>& shard : shards_) shard->expiration().set_enabled(!options_.follow);
     report_.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
     report_.rdb_keys = report->keys;
@@ -303,7 +305,7 @@ absl::Status CheckFolder(const DataSetOptions& configured, const std::string& di
   absl::StatusOr<Verdict> verdict = Weigh(options, FoundIn(**manifest), nullptr);
   if (!verdict.ok()) return verdict.status();
   if (verdict->newest == Newest::kDump) return CheckWithoutLogs(options);
-  manifest = LoadManifestFrom(dir, options);
+  manifest = LoadManifestFrom(dir, ToleratingLayout(options));
   if (!manifest.ok()) return manifest.status();
   options.databases = std::max(options.databases, (*manifest)->databases);
   const auto count = static_cast<uint32_t>((*manifest)->shards.size());
@@ -318,28 +320,44 @@ absl::Status CheckFolder(const DataSetOptions& configured, const std::string& di
   }
   verdict = Weigh(options, FoundIn(**manifest, *found), &shards);
   if (!verdict.ok()) return verdict.status();
-  if (verdict->newest == Newest::kLog) return CheckUsedDatabases(options, shards);
+  if (verdict->newest == Newest::kLog)
+    return CheckUsedDatabases(
+        options.aof_implied && (*manifest)->chosen != Manifest::Chosen::kInherited ? configured : options, shards);
   shards.clear();
   return CheckWithoutLogs(options);
 }
 
-// The positions in the RDB file, if this node can continue from them. Loading the file reports any error.
-std::vector<SavedPosition> UsablePositions(const DataSetOptions& options) {
-  std::vector<SavedPosition> saved = FindDump(options).value_or(std::nullopt).value_or(DumpHead()).positions;
-  const bool adopts_count = options.follow && !options.shards_configured && !options.shards_fixed;
-  if (saved.size() != options.shards && (!adopts_count || saved.size() > kMaxShards)) return {};
-  // A primary that no longer has replicas is spared the cost of a log.
-  if (!options.follow && std::ranges::none_of(saved, &SavedPosition::backlog)) return {};
-  return saved;
+// Converts an implied AOF whose storage shards or databases the options would refuse.
+absl::Status FitLayout(const DataSetOptions& options) {
+  if (!options.aof_implied || LoadManifest(options).ok()) return absl::OkStatus();
+  const absl::StatusOr<std::optional<Manifest>> found = LoadManifest(ToleratingLayout(options));
+  if (!found.ok() || !found->has_value()) return found.status();
+  const absl::StatusOr<ReshardReport> report =
+      Reshard({.place = {.dir = options.dir, .append_dir = options.append_dir, .fs = options.fs},
+               .to = options.shards,
+               .databases = options.databases,
+               .check = [&options](const auto& shards) { return CheckUsedDatabases(options, shards); }});
+  if (!report.ok()) return report.status();
+  LOG(WARNING) << AppendDir(options) << ": converted to " << options.shards << " storage shards and "
+               << options.databases << " databases. The previous files are kept as " << report->kept
+               << ", which you can delete if it is not needed";
+  return absl::OkStatus();
+}
+
+// From now on, the present RDB file must not pass for one that was put there to replace the AOF.
+absl::Status AdoptDump(const DataSetOptions& options) {
+  if (options.save.rdb_name.empty()) return absl::OkStatus();
+  return AdoptSnapshot(FileSystemOf(options), JoinPath(options.dir, options.save.rdb_name), options.aof_implied);
 }
 
 absl::StatusOr<std::unique_ptr<DataSet>> OpenWithoutLogs(DataSetOptions options,
                                                          const std::vector<std::string>& older) {
-  const std::vector<SavedPosition> positions = UsablePositions(options);
+  const std::vector<LogPosition> positions = UsablePositions(options);
   if (!positions.empty()) options.shards = static_cast<uint32_t>(positions.size());
   auto set = std::make_unique<DataSetImpl>(options, nullptr);
   if (absl::Status status = set->ReserveThreads(); !status.ok()) return status;
   if (absl::Status status = set->LoadRdb(options, positions); !status.ok()) return status;
+  if (absl::Status status = AdoptDump(options); !status.ok()) return status;
   if (older.empty()) return set;
   const absl::StatusOr<std::unique_ptr<FileLock>> lock = LockFolder(options);
   if (!lock.ok()) return lock.status();
@@ -359,6 +377,7 @@ absl::StatusOr<std::unique_ptr<DataSet>> DataSet::Open(const DataSetOptions& opt
   for (int round = 0; round < kRounds; ++round) {
     if (!ready.ok()) return ready.status();
     if (!ready->logs) return OpenWithoutLogs(options, ready->older);
+    if (absl::Status status = FitLayout(options); !status.ok()) return status;
     absl::StatusOr<std::unique_ptr<LogSet>> logs = LogSet::Open(options);
     if (!logs.ok()) return logs.status();
     DataSetOptions found = options;
@@ -370,6 +389,7 @@ absl::StatusOr<std::unique_ptr<DataSet>> DataSet::Open(const DataSetOptions& opt
     if (verdict->newest == Newest::kLog) {
       absl::Status status;
       if (!verdict->dump_in_log) status = KeepOlder(options, options.save.rdb_name, options.append_dir);
+      if (status.ok()) status = AdoptDump(options);
       if (status.ok() && !options.append_only) status = set->EndLogs();
       if (!status.ok()) return status;
       return set;

@@ -6,6 +6,7 @@
 
 #include "glog/logging.h"
 #include "storage/folder/flip.h"
+#include "storage/folder/known_snapshots.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/ownership.h"
 #include "storage/import/import.h"
@@ -16,6 +17,11 @@ namespace skein::storage {
 namespace {
 
 std::string DumpPath(const DataSetOptions& options) { return JoinPath(options.dir, options.save.rdb_name); }
+
+absl::StatusOr<SnapshotOrigin> OriginOfDump(const DataSetOptions& options) {
+  if (options.save.rdb_name.empty()) return SnapshotOrigin::kUntracked;
+  return OriginOfSnapshot(FileSystemOf(options), DumpPath(options));
+}
 
 // An RDB file tells in whole seconds when it was saved. If that is the second in which the log ended, the file system
 // knows which came first, unless the file has been copied since: then it is taken for a second earlier or later.
@@ -98,6 +104,9 @@ FoundLog FoundIn(const Manifest& manifest, const std::vector<ShardRecovery>& fou
 absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log,
                               const std::vector<std::unique_ptr<Shard>>* shards) {
   const Verdict alone{.newest = Newest::kLog, .dump_in_log = true};
+  const absl::StatusOr<SnapshotOrigin> origin = OriginOfDump(options);
+  if (!origin.ok()) return origin.status();
+  if (*origin == SnapshotOrigin::kForeign && options.aof_implied) return Verdict{.newest = Newest::kDump};
   const absl::StatusOr<std::optional<DumpHead>> dump = FindDump(options);
   if (absl::IsDataLoss(dump.status()) || absl::IsUnimplemented(dump.status())) {
     // It cannot be the data of a node whose log was on. Of another it may be all there is.
@@ -105,7 +114,8 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   }
   if (!dump.ok()) return dump.status();
   if (!dump->has_value()) return alone;
-  const FoundLog dated = Dated(options, log, **dump);
+  FoundLog dated = Dated(options, log, **dump);
+  dated.knows_dump = *origin == SnapshotOrigin::kOwn;
   const Verdict verdict = Judge(dated, Ordered(options, dated, **dump));
   // A node that saved and ended: the log goes on, so that those who follow it do.
   const bool asks = log.off == 0 && shards != nullptr && !verdict.dump_in_log;
@@ -133,7 +143,7 @@ absl::StatusOr<Ready> MakeReady(const DataSetOptions& options) {
   const absl::StatusOr<std::optional<Manifest>> manifest = ReadManifest(AppendDir(options), options);
   if (!manifest.ok()) return manifest.status();
   if (!manifest->has_value()) return Ready{.logs = options.append_only};
-  if ((*manifest)->off == 0) return Ready{.logs = true};
+  if ((*manifest)->off == 0 && !options.aof_implied) return Ready{.logs = true};
   const absl::StatusOr<Verdict> verdict = Weigh(options, FoundIn(**manifest), nullptr);
   if (!verdict.ok()) return verdict.status();
   return verdict->newest == Newest::kDump ? TakeDump(options, *verdict) : Ready{.logs = true};
@@ -145,6 +155,10 @@ absl::StatusOr<Ready> TakeDump(const DataSetOptions& options, const Verdict& ver
   if (verdict.newest == Newest::kEach) {
     status = Merge(options, verdict.from_dump);
   } else if (options.append_only) {
+    LOG_IF(WARNING,
+           options.aof_implied && OriginOfDump(options).value_or(SnapshotOrigin::kOwn) == SnapshotOrigin::kForeign)
+        << DumpPath(options) << ": this node has not written this file, so it replaces the data in "
+        << AppendDir(options) << SeeRunbook("switched-off");
     status = Convert(options, {ImportSource::Kind::kRdb, name, DumpPath(options), {options.append_dir}});
   } else {
     return Ready{.older = {options.append_dir}};

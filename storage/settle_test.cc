@@ -306,6 +306,16 @@ TEST(SettleTime, InTheSecondInWhichTheLogEndedTheFileSystemKnowsMore) {
   }
 }
 
+// ---- An implied AOF ------------------------------------------------------------------------------------------------
+
+DataSetOptions Implied(FileSystem* fs) {
+  DataSetOptions options = With(fs, true, 2);
+  options.aof_implied = true;
+  return options;
+}
+
+// IMPLIED
+
 // ---- Damage --------------------------------------------------------------------------------------------------------
 
 void FlipABit(FaultFileSystem* fs, const std::string& path) {

@@ -132,6 +132,10 @@ void CheckDisk(const Cluster& cluster, NodeIndex node, Findings* out) {
   std::vector<std::string> errors, commands;
   if (status.has_aof_error()) errors.push_back("the AOF: " + status.aof_error());
   if (status.has_state_file_error()) errors.push_back("nodes.conf: " + status.state_file_error());
+  if (status.aof_lacks_space()) {
+    errors.push_back("the AOF: there was no space for it at startup, so a crash loses recent writes");
+    commands.push_back(cluster.Command(node, "CONFIG SET appendonly yes"));
+  }
   const bool affects_clients = cluster[node].slot_count != 0 && (!errors.empty() || status.has_save_error());
   // These two are reported until another attempt succeeds.
   if (status.has_save_error()) {

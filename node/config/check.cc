@@ -303,7 +303,9 @@ uint16_t BusPort(const Config& c) {
   return c.cluster_port != 0 ? c.cluster_port : static_cast<uint16_t>(ClientPort(c) + 10000);
 }
 
-std::string EffectiveSave(const Config& c) { return c.save.value_or(c.appendonly ? "" : kDefaultSave); }
+std::string EffectiveSave(const Config& c) {
+  return c.save.value_or(c.appendonly && !c.aof_implied ? "" : kDefaultSave);
+}
 
 WriteCommit EffectiveCommit(const Config& c) {
   return c.appendonly && EffectiveFsync(c) == storage::AppendFsync::kAlways ? WriteCommit::kDisk : WriteCommit::kMemory;

@@ -91,8 +91,10 @@ struct Config {
   uint32_t storage_shards = 0;  // 0: see ShardCount
   uint32_t databases = 16, cluster_databases = 1;
   std::string dir = ".";
-  bool appendonly = false;
-  // "900 1 300 10". Not said at all: kDefaultSave with appendonly no, and none with appendonly yes (EffectiveSave).
+  bool appendonly = false, appendonly_given = false;
+  bool aof_implied = false;      // The node has started with an AOF because appendonly was not set; see implied_aof.h.
+  bool aof_lacks_space = false;  // The disk had no room for that AOF.
+  // "900 1 300 10". If it is not set: kDefaultSave, but none with an explicit appendonly yes (EffectiveSave).
   std::optional<std::string> save;
   std::string dbfilename = "dump.rdb";
   bool rdbcompression = true, rdbchecksum = true;

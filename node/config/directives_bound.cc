@@ -141,10 +141,15 @@ void AddData(std::vector<Directive>* rows) {
           String("dir", &Config::dir, Directive::kProtected,
                  "Data directory. A change at run time (see enable-protected-configs) affects only RDB files; the AOF "
                  "and nodes.conf do not move."),
-          Bool("appendonly", &Config::appendonly, 0, "Record every write in append-only files (AOF)."),
+          {.name = "appendonly",
+           .type = Type::kBool,
+           .field = &Config::appendonly,
+           .help =
+               "Record every write in append-only files (AOF). If it is not set, a node with save \"\" starts no AOF.",
+           .given = &Config::appendonly_given},
           Custom("save", Directive::kAppends, ParseSave, FormatSave,
                  "<seconds> <changes> ...: write an RDB snapshot when, for any pair, that much time has passed and "
-                 "that many changes were made; \"\": never. With appendonly yes, the default is never."),
+                 "that many changes were made; \"\": never. If you set appendonly yes, the default is never."),
           {.name = "dbfilename",
            .type = Type::kString,
            .flags = Directive::kProtected,

@@ -54,7 +54,8 @@ std::string HelpText() {
       "'-' reads directives from standard input. They override the file, and the command line overrides both.\n"
       "--check-config reports the errors that would prevent startup, and changes nothing.\n\n"
       "Directives and their defaults:\n";
-  const Config defaults;
+  Config defaults;
+  defaults.appendonly = defaults.aof_implied = true;
   for (const Directive& d : Directives()) {
     if (d.role != Directive::Role::kBound || (d.Is(Directive::kHidden) && !d.Is(Directive::kMultiLine))) continue;
     AddDescription(d, defaults, &text);

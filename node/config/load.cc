@@ -15,6 +15,7 @@
 #include "node/config/check.h"
 #include "node/config/command_line.h"
 #include "node/config/directives.h"
+#include "node/config/implied_aof.h"
 #include "node/config/old_names.h"
 #include "node/config/text.h"
 #include "node/config/text_files.h"
@@ -144,6 +145,7 @@ absl::StatusOr<Config> LoadConfig(int argc, const char* const* argv, LoadMode* m
     if (absl::Status status = Apply(words, "command line", 0, &loading); !status.ok()) return status;
   }
   ApplyTlsOnlyDefaults(config, loading.given, &config);
+  ApplyAofDefaults(loading.given, &config);
   if (absl::Status status = FinishLoading(&config, warnings); !status.ok()) return status;
   return config;
 }

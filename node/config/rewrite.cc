@@ -49,6 +49,11 @@ absl::Status AddMissing(const std::string& name, const Config& config, std::stri
   Config said;
   ApplyTlsOnlyDefaults(config, {}, &said);
   if (absl::Status status = LoadText(*text, name, &said); !status.ok()) return status;
+  // A default is not written, so that the next start decides again.
+  if (!said.appendonly_given && !config.appendonly_given) {
+    said.appendonly = config.appendonly;
+    said.aof_implied = config.aof_implied;
+  }
   std::string added;
   for (const Directive& d : Directives()) {
     if (d.Is(Directive::kHidden) && d.name != "user") continue;

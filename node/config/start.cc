@@ -52,6 +52,7 @@ storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand imp
   options.node_file = config.cluster_config_file;
   options.append_dir = config.appenddirname;
   options.append_only = config.appendonly;
+  options.aof_implied = config.appendonly && config.aof_implied;
   options.fsync = EffectiveFsync(config);
   options.load_truncated = config.aof_load_truncated;
   options.skip_unsupported = config.skip_unsupported_keys;
@@ -95,6 +96,7 @@ storage::SaveOptions SaveOptionsOf(const Config& config) {
   options.rewrite_incremental_sync = config.aof_rewrite_incremental_fsync;
   options.rewrite_percentage = config.auto_aof_rewrite_percentage;
   options.rewrite_min_size = config.auto_aof_rewrite_min_size;
+  options.rewrite_to_save_space = config.aof_implied;
   options.retention.seconds = config.aof_disable_auto_gc ? INT64_MAX : int64_t{config.aof_retention_seconds};
   options.retention.max_bytes = config.aof_retention_max_size;
   options.buffer_limit = config.snapshot_buffer_limit;
@@ -252,7 +254,7 @@ absl::Status CheckAll(const Config& config, ImportCommand import, std::vector<st
                             "with it once that process has stopped"));
   }
   if (absl::Status status = storage::CheckPlace(options); !status.ok()) return status;
-  return storage::LoadManifest(options).status();
+  return storage::LoadManifest(storage::ToleratingLayout(options)).status();
 }
 
 }  // namespace skein::node

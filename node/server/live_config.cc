@@ -147,6 +147,17 @@ absl::Status LiveConfig::ClaimFiles() {
   return UsesSnapshot(*now) ? snapshot_->Take() : absl::OkStatus();
 }
 
+void LiveConfig::OnNoSpaceForAof(const absl::Status& why) {
+  LOG(ERROR) << why.message()
+             << "; this node runs without an AOF, so a crash loses the writes since the last snapshot. "
+             << "Free some space, and run CONFIG SET appendonly yes" << storage::SeeRunbook("disk-full");
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  auto next = std::make_shared<Config>(*config());
+  next->appendonly = false;
+  next->aof_lacks_space = true;
+  Publish(std::move(next));
+}
+
 void LiveConfig::ReleaseFiles() {
   const storage::MutexLock one_at_a_time(&change_mutex_);
   snapshot_.reset();

@@ -59,6 +59,8 @@ class LiveConfig final : public ConfigControl {
 
   // Claims the RDB file at startup, before any data is read.
   absl::Status ClaimFiles();
+  // Turns off the implied AOF of a starting node.
+  void OnNoSpaceForAof(const absl::Status& why);
   // Call it after the last save, so that the next process need not wait until this one has freed its memory.
   void ReleaseFiles();
   // Adjusts the default of maxmemory to a new limit of the container. Call it on a loop.

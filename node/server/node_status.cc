@@ -303,6 +303,7 @@ proto::NodeStatus StatusReporter::OwnStatus() const {
   if (const absl::Status ready = CheckReady(); !ready.ok()) status.set_not_ready(std::string(ready.message()));
   AddReplication(replication_->Info(), replication_->data_age_ms(), &status);
   if (!node_->starting()) AddDiskErrors(node_->data(), node_->disk_status(), &status);
+  status.set_aof_lacks_space(node_->config()->aof_lacks_space && !node_->config()->appendonly);
   status.set_data(status.data() + node_->search()->counted_bytes());
   if (!node_->starting()) status.set_search_backfills_paused(node_->search()->Figures().backfills_paused);
   balancing_->AddMigrationStatus(&status);

@@ -64,11 +64,8 @@ int RefuseStart(const absl::Status& status) {
 
 // Any file that a start writes can be the first to find the disk full, so the runbook is added here.
 absl::Status WithDiskFullRunbook(const absl::Status& status) {
-  std::string message(status.message());
-  for (const int error : {ENOSPC, EDQUOT}) {
-    if (message.ends_with(std::generic_category().message(error))) message += storage::SeeRunbook("disk-full");
-  }
-  return {status.code(), message};
+  if (!storage::IsDiskFull(status)) return status;
+  return {status.code(), std::string(status.message()) + storage::SeeRunbook("disk-full")};
 }
 
 std::string PidPath(const Config& config, bool background) {

@@ -14,6 +14,7 @@
 #include "node/catalog/catalog_service.h"
 #include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
+#include "node/config/implied_aof.h"
 #include "node/config/saved_role.h"
 #include "node/replication/recovery/damaged_copy.h"
 #include "node/replication/replication_service.h"
@@ -116,6 +117,12 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   absl::StatusOr<std::unique_ptr<storage::DataSet>> data = options_.open_data(options);
   if (!data.ok() && quorum.other_member && SetDamagedCopyAside(options, data.status())) {
     data = options_.open_data(options);
+  }
+  if (!data.ok() && MayStartWithoutAof(*config(), options, data.status())) {
+    settings_.OnNoSpaceForAof(data.status());
+    storage::DataSetOptions without = options;
+    without.append_only = without.aof_implied = false;
+    data = options_.open_data(without);
   }
   if (!data.ok()) return data.status();
   if ((*data)->lock() != nullptr) storage::RecordAofOwner(options);

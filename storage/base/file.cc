@@ -271,6 +271,13 @@ absl::Status File::WriteAt(uint64_t offset, std::string_view bytes) {
   return WriteAt(offset, std::vector<iovec>{{const_cast<char*>(bytes.data()), bytes.size()}});
 }
 
+bool IsDiskFull(const absl::Status& status) {
+  const auto ends_with = [message = std::string(status.message())](int error) {
+    return message.ends_with(std::generic_category().message(error));
+  };
+  return ends_with(ENOSPC) || ends_with(EDQUOT);
+}
+
 absl::StatusOr<std::string> FileSystem::ReadFile(const std::string& path, uint64_t limit) {
   absl::StatusOr<std::unique_ptr<File>> file = Open(path, Mode::kRead);
   if (!file.ok()) return file.status();

@@ -22,6 +22,8 @@ namespace skein::storage {
 // A status for `error` (an errno value) whose message is "`what`: strerror". NotFound for ENOENT, ResourceExhausted for
 // full disks and quotas, PermissionDenied for EACCES, EPERM and EROFS, AlreadyExists for EEXIST, else Internal.
 absl::Status ErrnoStatus(int error, std::string_view what);
+// Whether such a status reports a full disk or quota.
+bool IsDiskFull(const absl::Status& status);
 
 // An open file; closed when destroyed. Closing reports nothing: what matters has been synced before.
 class File {

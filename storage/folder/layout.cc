@@ -1,5 +1,7 @@
 #include "storage/folder/layout.h"
 
+#include <algorithm>
+
 #include "glog/logging.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/runbook.h"
@@ -111,6 +113,14 @@ absl::StatusOr<std::optional<Manifest>> LoadManifestFrom(const std::string& dir,
                                          SeeRunbook("shard-count"));
   }
   return read;
+}
+
+DataSetOptions ToleratingLayout(DataSetOptions options) {
+  if (!options.aof_implied) return options;
+  options.shards_configured = options.shards_fixed = false;
+  const std::optional<Manifest> found = ReadManifest(AppendDir(options), options).value_or(std::nullopt);
+  if (found.has_value()) options.databases = std::max(options.databases, found->databases);
+  return options;
 }
 
 absl::StatusOr<std::string> MoveAside(const DataSetOptions& options, const std::string& name) {

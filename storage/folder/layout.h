@@ -41,7 +41,9 @@ absl::StatusOr<std::optional<Manifest>> LoadManifest(const DataSetOptions& optio
 
 // The same for the folder `dir`, whatever the options call it.
 absl::StatusOr<std::optional<Manifest>> LoadManifestFrom(const std::string& dir, const DataSetOptions& options);
-// The same whether it fits the options or not.
+// The options for reading an AOF before it is converted. An implied AOF may have any layout.
+DataSetOptions ToleratingLayout(DataSetOptions options);
+// The manifest of `dir`, whether it fits the options or not.
 absl::StatusOr<std::optional<Manifest>> ReadManifest(const std::string& dir, const DataSetOptions& options);
 
 // Gives what is called `name` in options.dir another name, durably, so that it is neither read nor written over:

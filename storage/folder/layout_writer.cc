@@ -98,13 +98,15 @@ absl::Status WriteKeys(const Shard& shard, bool for_redis, RdbEncoder* encoder, 
 }
 
 absl::Status WriteBase(FileSystem* fs, const std::string& path, const Shard& shard, uint32_t count,
-                       const LayoutWriterOptions& options, Meter* meter) {
+                       const LogPosition& start, const LayoutWriterOptions& options, Meter* meter) {
   absl::StatusOr<std::unique_ptr<File>> file = fs->Open(path, FileSystem::Mode::kCreateNew);
   if (!file.ok()) return file.status();
   Appender out(file->get());
   RdbEncoder encoder({.compress = options.compress, .checksum = true}, out.buffer());
   encoder.Begin(HasTimedFields(shard));
-  WriteBaseHead({.shard = shard.index(), .shard_count = count, .lsn = 0, .time = WallClock(), .history = {}}, &encoder);
+  WriteBaseHead(
+      {.shard = shard.index(), .shard_count = count, .lsn = start.end, .time = WallClock(), .history = start.history},
+      &encoder);
   encoder.AddDefinitions(shard.definitions());
   for (const uint32_t db : shard.database_ids()) {
     if (shard.KeyCount(db) > 0) encoder.SizeHint(db, shard.KeyCount(db), shard.ExpiringKeyCount(db));
@@ -143,12 +145,15 @@ absl::StatusOr<Manifest> WriteLayout(FileSystem* fs, const std::string& dir,
     const std::string shard_dir = JoinPath(dir, ShardDirName(i));
     if (absl::Status made = fs->CreateDir(shard_dir); !made.ok()) return made;
     const std::string base = JoinPath(dir, BaseName(i, kFirstSequence));
-    if (absl::Status wrote = WriteBase(fs, base, *shards[i], count, options, &meter); !wrote.ok()) return wrote;
+    const LogPosition start = options.positions.empty() ? LogPosition() : options.positions.at(i);
+    if (absl::Status wrote = WriteBase(fs, base, *shards[i], count, start, options, &meter); !wrote.ok()) return wrote;
     KillPoint("layout.base-synced");
-    if (absl::Status wrote = WriteFirstIncr(fs, dir, i, count); !wrote.ok()) return wrote;
+    if (absl::Status wrote = WriteFirstIncr(fs, dir, i, count, {.lsn = start.end}); !wrote.ok()) return wrote;
     KillPoint("layout.incr-synced");
-    manifest.shards[i].base = Manifest::FileRef{kFirstSequence, 0};
-    manifest.shards[i].incrs = {{kFirstSequence, 0}};
+    manifest.shards[i].base = Manifest::FileRef{kFirstSequence, start.end};
+    manifest.shards[i].incrs = {{kFirstSequence, start.end}};
+    manifest.shards[i].durable = start.end;
+    manifest.shards[i].history = start.history;
     return absl::OkStatus();
   });
   if (!status.ok()) return status;

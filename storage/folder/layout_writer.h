@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "storage/base/file.h"
 #include "storage/folder/manifest.h"
+#include "storage/log/position.h"
 #include "storage/rdb/backlen.h"
 #include "storage/rdb/item.h"
 #include "storage/shard/shard.h"
@@ -32,14 +33,15 @@ struct LayoutWriterOptions {
   uint32_t databases = 16;
   Manifest::Chosen chosen = Manifest::Chosen::kConfigured;
   bool compress = true;
-  bool valkey = false;               // of a plain RDB file: see RdbEncoderOptions
-  Backlen backlen = Backlen::kAuto;  // likewise
-  uint64_t off = 0;                  // Manifest::off
-  OfflineProgress progress;          // in keys
+  bool valkey = false;                      // of a plain RDB file: see RdbEncoderOptions
+  Backlen backlen = Backlen::kAuto;         // likewise
+  uint64_t off = 0;                         // Manifest::off
+  OfflineProgress progress;                 // in keys
+  std::vector<LogPosition> positions = {};  // where the logs start, by shard; empty: at LSN 0 with no history
 };
 
-// Makes `dir` (whose parent exists), which must not exist or be empty, a data set of these shards, whose logs start at
-// LSN 0 with no history. All of it is durable when this returns but the name `dir` itself. After an error part of it
+// Makes `dir` (whose parent exists), which must not exist or be empty, a data set of these shards.
+// All of it is durable when this returns but the name `dir` itself. After an error part of it
 // may be there, never a manifest. Kill points: "layout.base-synced", "layout.incr-synced", "layout.shards-synced",
 // "layout.manifest-synced".
 absl::StatusOr<Manifest> WriteLayout(FileSystem* fs, const std::string& dir,

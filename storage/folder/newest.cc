@@ -43,6 +43,7 @@ Verdict Judge(const FoundLog& log, const DumpHead& dump) {
     comparable = where != Where::kElsewhere;
     past[i] = where == Where::kPastLog;
   }
+  if (!comparable && log.knows_dump && log.off == 0) return {.newest = Newest::kLog, .dump_in_log = true};
   if (!comparable) return {.newest = LaterByTime(log, dump) ? Newest::kDump : Newest::kLog};
   const auto newer = static_cast<size_t>(std::count(past.begin(), past.end(), true));
   if (newer == 0) return {.newest = Newest::kLog, .dump_in_log = true};

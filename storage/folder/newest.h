@@ -25,8 +25,9 @@ struct FoundLog {
   UnixMillis off = 0;
   // Whether the files have been read. If not, the end LSNs come from the manifest and are lower bounds.
   bool read = false;
-  UnixMillis latest = 0;   // if read: no record is later
-  bool untouched = false;  // if read: nothing was ever written to it
+  UnixMillis latest = 0;    // if read: no record is later
+  bool untouched = false;   // if read: nothing was ever written to it
+  bool knows_dump = false;  // the node has written or loaded the RDB file itself
 };
 
 enum class Newest : uint8_t {

@@ -51,6 +51,7 @@ struct SaveOptions {
   bool rewrite_incremental_sync = true;   // aof-rewrite-incremental-fsync
   uint32_t rewrite_percentage = 100;      // auto-aof-rewrite-percentage; 0: never
   uint64_t rewrite_min_size = 64u << 20;  // auto-aof-rewrite-min-size, of a shard's files
+  bool rewrite_to_save_space = false;     // lower that size if the disk has little room
   uint64_t buffer_limit = 8u << 20;       // snapshot-buffer-limit: unwritten bytes per shard
   uint64_t max_rate = 0;                  // snapshot-max-rate, in bytes per second; 0: no limit
   std::string redis_version = "7.4.0";    // the server version recorded in the files
@@ -59,10 +60,12 @@ struct SaveOptions {
 };
 
 struct DataSetOptions {
-  std::string dir;                             // --dir
-  std::string append_dir = "appendonlydir";    // --appenddirname, inside dir
-  std::string node_file = "nodes.conf";        // --cluster-config-file; see NodeFilePath
-  bool append_only = false;                    // --appendonly
+  std::string dir;                           // --dir
+  std::string append_dir = "appendonlydir";  // --appenddirname, inside dir
+  std::string node_file = "nodes.conf";      // --cluster-config-file; see NodeFilePath
+  bool append_only = false;                  // --appendonly
+  // The user has not asked for the AOF, so the directory must behave as if it had only the RDB file.
+  bool aof_implied = false;
   AppendFsync fsync = AppendFsync::kEverySec;  // --appendfsync
   bool load_truncated = true;                  // --aof-load-truncated: cut torn tails; else they are refused
   bool skip_unsupported = false;               // --skip-unsupported-keys, in the files of Redis and Valkey

@@ -7,10 +7,12 @@
 #include "storage/base/kill_point.h"
 #include "storage/base/runbook.h"
 #include "storage/folder/flip.h"
+#include "storage/folder/known_snapshots.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/layout_writer.h"
 #include "storage/folder/load_progress.h"
 #include "storage/folder/newest.h"
+#include "storage/folder/outdated_mark.h"
 #include "storage/folder/recovery.h"
 #include "storage/folder/unit_recovery.h"
 #include "storage/import/aof_runner.h"
@@ -210,6 +212,18 @@ absl::StatusOr<std::optional<DumpHead>> FindDump(const DataSetOptions& options) 
   return *there ? ReadDumpHead(FileSystemOf(options), path) : None();
 }
 
+std::vector<LogPosition> UsablePositions(const DataSetOptions& options) {
+  std::vector<SavedPosition> saved = FindDump(options).value_or(std::nullopt).value_or(DumpHead()).positions;
+  const bool adopts_count = options.follow && !options.shards_configured && !options.shards_fixed;
+  if (saved.size() != options.shards && (!adopts_count || saved.size() > kMaxShards)) return {};
+  // A primary that no longer has replicas is spared the cost of a log.
+  if (!options.follow && std::ranges::none_of(saved, &SavedPosition::backlog)) return {};
+  std::vector<LogPosition> positions;
+  positions.reserve(saved.size());
+  for (SavedPosition& one : saved) positions.push_back(std::move(one.position));
+  return positions;
+}
+
 namespace {
 
 // The append-only folder or file that Redis or Valkey left.
@@ -240,10 +254,13 @@ UnixMillis LastChange(const DataSetOptions& options, const ImportSource& source)
   return latest;
 }
 
+// Whether Redis would use an AOF with this configuration.
+bool RedisUsesAof(const DataSetOptions& options) { return options.append_only && !options.aof_implied; }
+
 absl::Status MayBeLeftover(const DataSetOptions& options, const ImportSource& log) {
   const std::string& dump = options.save.rdb_name;
   const std::string why =
-      options.append_only
+      RedisUsesAof(options)
           ? "differs from " + dump + ", which seems to be newer; move away the one that Redis was not using"
           : "Redis would not load this AOF with appendonly no, and " + dump +
                 (log.older.empty() ? " is missing" : " has other data") +
@@ -266,13 +283,13 @@ absl::StatusOr<std::optional<ImportSource>> FindImport(const DataSetOptions& opt
   const std::string path = JoinPath(options.dir, name);
   const absl::StatusOr<bool> there = name.empty() ? false : IsFile(FileSystemOf(options), path);
   if (!there.ok()) return there.status();
-  if (log->has_value()) (*log)->doubtful = !options.append_only;
+  if (log->has_value()) (*log)->doubtful = !RedisUsesAof(options);
   if (!*there) return log;
   ImportSource dump{ImportSource::Kind::kRdb, name, path};
   if (!log->has_value()) return None(std::move(dump));
   const absl::StatusOr<std::optional<DumpHead>> head = FindDump(options);
   const bool dump_seems_newer = head.ok() && head->has_value() && NewerThanRedisLog(LastChange(options, **log), **head);
-  if (dump_seems_newer && !options.append_only) {
+  if (dump_seems_newer && !RedisUsesAof(options)) {
     dump.older.push_back((*log)->name);
     return None(std::move(dump));
   }
@@ -339,7 +356,7 @@ absl::StatusOr<ImportReport> ReadImport(const DataSetOptions& options, const Imp
   }
   if (!status.ok()) return status;
   // Without appendonly, Redis would load the RDB file, so the AOF can stand in for it only if nothing differs.
-  const Likeness likeness = options.append_only ? Likeness::kOfRedisFiles : Likeness::kExact;
+  const Likeness likeness = RedisUsesAof(options) ? Likeness::kOfRedisFiles : Likeness::kExact;
   if (source.doubtful && !DumpHoldsTheSame(options, shards, likeness)) return MayBeLeftover(options, source);
   return report;
 }
@@ -348,7 +365,8 @@ namespace {
 
 // Makes a data set of the shards in the place of what is moved for it: `moves`, and `older`.
 absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::unique_ptr<Shard>>& shards,
-                        Manifest::Chosen chosen, std::vector<Move> moves, const std::vector<std::string>& older) {
+                        Manifest::Chosen chosen, std::vector<Move> moves, const std::vector<std::string>& older,
+                        const std::vector<LogPosition>& positions = {}) {
   FileSystem* const fs = FileSystemOf(options);
   const std::string fresh = AppendDir(options) + ".new";
   for (const std::string& name : older) {
@@ -364,8 +382,11 @@ absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::un
   layout.databases = options.databases;
   layout.chosen = chosen;
   layout.compress = options.save.compress;
-  const absl::StatusOr<Manifest> made = WriteLayout(fs, fresh, shards, layout);
-  if (!made.ok()) return made.status();
+  layout.positions = positions;
+  absl::Status made = positions.empty() ? absl::OkStatus() : MarkOutdated(fs, fresh, positions);
+  if (made.ok()) made = WriteLayout(fs, fresh, shards, layout).status();
+  if (absl::IsResourceExhausted(made)) RemoveAside(fs, fresh).IgnoreError();  // The node may start without an AOF.
+  if (!made.ok()) return made;
   if (absl::Status status = Flip(fs, options.dir, options.append_dir); !status.ok()) return status;
   LOG(WARNING) << AppendDir(options) << ": created a data set of " << shards.size() << " shards";
   for (const Move& move : moves) {
@@ -379,16 +400,27 @@ absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::un
 
 absl::Status Convert(const DataSetOptions& options, const ImportSource& source) {
   LOG(WARNING) << source.path << ": importing it";
-  const std::vector<std::unique_ptr<Shard>> shards = ScratchShards(options, options.shards);
-  const absl::StatusOr<ImportReport> report = ReadImport(options, source, shards);
+  const bool keeps_dump = options.aof_implied && source.kind == ImportSource::Kind::kRdb;
+  const std::vector<LogPosition> positions = keeps_dump ? UsablePositions(options) : std::vector<LogPosition>();
+  const std::vector<std::unique_ptr<Shard>> shards =
+      ScratchShards(options, positions.empty() ? options.shards : static_cast<uint32_t>(positions.size()));
+  // A position stands for the whole file. Expired keys stay until the primary logs their deletion.
+  const absl::StatusOr<ImportReport> report =
+      positions.empty() ? ReadImport(options, source, shards) : ReadRdbFile(options, source.path, /*now=*/0, shards);
   if (!report.ok()) return report.status();
   if (!report->cut.empty()) LOG(WARNING) << report->cut;
   LOG(WARNING) << source.path << ": read " << Summary(*report);
   absl::StatusOr<std::string> aside = FreeName(FileSystemOf(options), options.dir, source.name, "imported");
   if (!aside.ok()) return aside.status();
-  return PutInPlace(options, shards,
-                    options.shards_configured ? Manifest::Chosen::kConfigured : Manifest::Chosen::kDefaulted,
-                    {{source.name, *std::move(aside)}}, source.older);
+  std::vector<Move> moves;
+  if (!keeps_dump) moves.push_back({source.name, *std::move(aside)});
+  std::vector<std::string> older = source.older;
+  if (options.aof_implied) std::erase(older, options.save.rdb_name);
+  const absl::Status status = PutInPlace(
+      options, shards, options.shards_configured ? Manifest::Chosen::kConfigured : Manifest::Chosen::kDefaulted,
+      std::move(moves), older, positions);
+  if (!status.ok() || !options.aof_implied) return status;
+  return AdoptSnapshot(FileSystemOf(options), JoinPath(options.dir, options.save.rdb_name), /*create=*/true);
 }
 
 absl::Status Merge(const DataSetOptions& options, const std::vector<bool>& from_dump) {

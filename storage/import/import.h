@@ -40,6 +40,8 @@ absl::StatusOr<std::optional<ImportSource>> FindImport(const DataSetOptions& opt
 
 // What the RDB file says of itself; nothing if there is none. Errors as of ReadDumpHead.
 absl::StatusOr<std::optional<DumpHead>> FindDump(const DataSetOptions& options);
+// The positions in the RDB file, if this node can continue from them. Loading the file reports any error.
+std::vector<LogPosition> UsablePositions(const DataSetOptions& options);
 // What a person is told who starts a node on an RDB file that cannot be read for this reason.
 absl::Status OfImportedRdb(const std::string& path, const absl::Status& status);
 
@@ -69,7 +71,8 @@ absl::StatusOr<ImportReport> ReadRdbFile(const DataSetOptions& options, const st
                                          const std::vector<std::unique_ptr<Shard>>& shards);
 
 // Makes a data set of it, in place; under the folder's lock. Killed at any point the old files are there, or the new
-// data set is, or an interrupted flip that FinishInterrupted ends. The old files are kept aside.
+// data set is, or an interrupted flip that FinishInterrupted ends. The old files are kept aside,
+// but the RDB file stays in place beside an implied AOF, which also continues its replication position.
 absl::Status Convert(const DataSetOptions& options, const ImportSource& source);
 
 // Makes a data set, likewise, of the one there is and of the RDB file beside it, each of which holds the newest of some

@@ -8,6 +8,7 @@
 #include "storage/folder/layout.h"
 #include "storage/folder/layout_writer.h"
 #include "storage/folder/options.h"
+#include "storage/folder/outdated_mark.h"
 
 namespace skein::storage {
 namespace {
@@ -53,17 +54,19 @@ absl::StatusOr<ReshardReport> Reshard(const ReshardOptions& options) {
   ReshardReport report;
   report.from = static_cast<uint32_t>(data->shards.size());
   report.to = options.to;
-  if (report.from == report.to) {
+  const uint32_t databases = options.databases != 0 ? options.databases : data->manifest.databases;
+  if (report.from == report.to && databases == data->manifest.databases) {
     return absl::FailedPreconditionError(AppendDir(target) + ": has " + std::to_string(report.to) + " shards already" +
                                          SeeRunbook("shard-count"));
   }
+  if (absl::Status status = options.check ? options.check(data->shards) : absl::OkStatus(); !status.ok()) return status;
   for (const ShardRecovery& found : data->found) report.cut_bytes += found.cut_bytes;
 
   std::vector<std::unique_ptr<Shard>> shards;
   std::vector<ShardSink> sinks;
   ShardOptions shard_options;
   shard_options.count = options.to;
-  shard_options.databases = data->manifest.databases;
+  shard_options.databases = databases;
   sinks.reserve(options.to);
   for (uint32_t i = 0; i < options.to; ++i) {
     shard_options.index = i;
@@ -93,7 +96,8 @@ absl::StatusOr<ReshardReport> Reshard(const ReshardOptions& options) {
   if (absl::Status status = WriteMoves(fs, target.dir, target.append_dir, moves); !status.ok()) return status;
   KillPoint("layout.moves-listed");
   LayoutWriterOptions layout;
-  layout.databases = data->manifest.databases;
+  layout.databases = databases;
+  if (report.from == report.to) layout.positions = PositionsOf(data->found);
   layout.chosen = Manifest::Chosen::kConfigured;
   layout.off = data->manifest.off;
   layout.progress = options.progress;

@@ -3,7 +3,10 @@
 #define SKEIN_STORAGE_OFFLINE_RESHARD_H_
 
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "storage/offline/offline.h"
@@ -17,6 +20,9 @@ struct ReshardOptions {
   // aside.
   std::string target_dir = {};
   OfflineProgress progress = nullptr;
+  uint32_t databases = 0;  // of the new data set; 0: as many as before
+  // May refuse the loaded data, which it must if a key is beyond `databases`.
+  std::function<absl::Status(const std::vector<std::unique_ptr<Shard>>&)> check = nullptr;
 };
 
 struct ReshardReport {
@@ -27,9 +33,10 @@ struct ReshardReport {
   std::string kept;        // in place: where the old folder is now
 };
 
-// Loads all shards and writes others: each begins a new log at LSN 0 with a base. Killed at any point, the old data set
-// is there or the new one; an interrupted change in place is finished, or undone, by whatever opens the folder next.
-// FailedPrecondition if the number is the same or out of range, or the target holds something.
+// Loads all shards and writes others: each begins a new log with a base, at LSN 0 if their number changes. Killed at
+// any point, the old data set is there or the new one; an interrupted change in place is finished, or undone, by
+// whatever opens the folder next. FailedPrecondition if nothing would change, the number is out of range, or the target
+// holds something.
 absl::StatusOr<ReshardReport> Reshard(const ReshardOptions& options);
 
 }  // namespace skein::storage

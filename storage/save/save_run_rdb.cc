@@ -12,6 +12,7 @@
 #include "glog/logging.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/mutex.h"
+#include "storage/folder/known_snapshots.h"
 #include "storage/save/save_run.h"
 #include "storage/save/save_run_parts.h"
 #include "storage/shard/shard.h"
@@ -105,11 +106,12 @@ absl::Status SaveRun::FinishRdb() {
   if (plan_.queue->interrupted()) return absl::CancelledError("cancelled");
   if (elsewhere_) return absl::OkStatus();
   const std::string path = JoinPath(RdbDir(), plan_.options.rdb_name);
+  if (absl::Status status = ExpectSnapshot(env_.fs, path, file.path()); !status.ok()) return status;
   if (absl::Status status = env_.fs->Rename(file.path(), path); !status.ok()) return status;
   KillPoint("rdb.renamed");
   if (absl::Status status = env_.fs->SyncDir(RdbDir()); !status.ok()) return status;
   KillPoint("rdb.folder-synced");
-  return absl::OkStatus();
+  return AdoptSnapshot(env_.fs, path, /*create=*/false);
 }
 
 void SaveRun::StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan) {

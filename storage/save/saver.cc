@@ -1,6 +1,7 @@
 #include "storage/save/saver.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "glog/logging.h"
@@ -16,6 +17,16 @@ namespace {
 constexpr size_t kMaxWaiting = 100'000;
 
 absl::Status Stopping() { return absl::FailedPreconditionError("the node is stopping"); }
+
+// The size at which the AOF of a storage shard has its part of a quarter of the space that the logs could use.
+uint64_t ShareOfDisk(const std::string& dir, const LogStats& stats) {
+  constexpr uint64_t kSmallestShare = 1 << 20;
+  const uint64_t used = stats.current_size + stats.base_size;
+  if (used <= kSmallestShare) return UINT64_MAX;
+  std::error_code unknown;  // The available space is then the largest value.
+  const uint64_t available = std::filesystem::space(dir, unknown).available;
+  return std::max(kSmallestShare, (available / 4 + used / 4) / stats.shards.size());
+}
 
 }  // namespace
 
@@ -394,6 +405,7 @@ void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
     // Asked without the lock: the logs have locks of their own.
     ticking_ = true;
     const RetentionPolicy retention = options_.retention;
+    const bool saves_space = options_.rewrite_to_save_space;
     lock.unlock();
     logs->ApplyRetention(retention);
     std::vector<uint32_t> poisoned;
@@ -401,6 +413,7 @@ void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
       if (logs->Poisoned(i)) poisoned.push_back(i);
     }
     const LogStats stats = logs->stats();
+    const uint64_t share = saves_space ? ShareOfDisk(env_.dir, stats) : UINT64_MAX;
     lock.lock();
     ticking_ = false;
     idle_.notify_all();
@@ -409,7 +422,8 @@ void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
     if (!poisoned.empty() && revive_back_off_.Due()) {
       return Begin({.kind = Kind::kRewrite, .shards = std::move(poisoned), .callbacks = {}, .reviving = true});
     }
-    if (std::vector<uint32_t> grown = GrownShards(stats); !grown.empty() && rewrite_back_off_.Due()) {
+    if (std::vector<uint32_t> grown = GrownShards(stats, std::min(share, options_.rewrite_min_size));
+        !grown.empty() && rewrite_back_off_.Due()) {
       LOG(INFO) << "the append-only files of " << grown.size() << " shards have grown past auto-aof-rewrite-percentage";
       return Begin({.kind = Kind::kRewrite, .shards = std::move(grown), .callbacks = {}});
     }
@@ -421,14 +435,14 @@ void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
   AskForChanges();
 }
 
-std::vector<uint32_t> SaverImpl::GrownShards(const LogStats& stats) const {
+std::vector<uint32_t> SaverImpl::GrownShards(const LogStats& stats, uint64_t min_size) const {
   std::vector<uint32_t> grown;
   if (options_.rewrite_percentage == 0) return grown;
   for (uint32_t i = 0; i < stats.shards.size(); ++i) {
     const LogStats::PerShard& shard = stats.shards[i];
     const uint64_t size = shard.incr_size + shard.base_size;
     const uint64_t after = std::max<uint64_t>(shard.size_after_rewrite, 1);
-    if (!shard.ok || size <= options_.rewrite_min_size || size < after) continue;
+    if (!shard.ok || size <= min_size || size < after) continue;
     const double growth = static_cast<double>(size - after) * 100 / static_cast<double>(after);
     if (growth >= options_.rewrite_percentage) grown.push_back(i);
   }

@@ -79,7 +79,7 @@ class SaverImpl final : public Saver {
   // Whether the changes that the shards have reported satisfy a save point at the time `at`.
   bool SavePointReached(UnixMillis at) const;
   void AskForChanges();
-  std::vector<uint32_t> GrownShards(const LogStats& stats) const;
+  std::vector<uint32_t> GrownShards(const LogStats& stats, uint64_t min_size) const;
   void UpdateRefusal();
 
   const SaverEnv env_;

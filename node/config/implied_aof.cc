@@ -1,0 +1,51 @@
+#include "node/config/implied_aof.h"
+
+#include "node/config/check.h"
+#include "node/config/start.h"
+#include "storage/base/file.h"
+#include "storage/folder/layout.h"
+#include "storage/folder/ownership.h"
+
+namespace skein::node {
+namespace {
+
+bool ModeNeedsAof(const Config& config) {
+  return config.write_commit != WriteCommit::kMemory && config.write_commit != WriteCommit::kQuorumMemory;
+}
+
+bool HasAofDirectory(const Config& config) {
+  return storage::RealFileSystem()->Exists(PathOf(config, config.appenddirname)).value_or(true);
+}
+
+bool OwnsAofDirectory(const Config& config) {
+  return HasAofDirectory(config) && storage::CheckAofOwner(DataSetOptionsOf(config)).ok();
+}
+
+// Whether the node wrote an AOF until it stopped. An unreadable manifest is reported when the data is opened.
+bool HasLiveAof(const Config& config) {
+  const storage::DataSetOptions options = DataSetOptionsOf(config);
+  const auto manifest = storage::ReadManifest(storage::AppendDir(options), options);
+  return OwnsAofDirectory(config) && manifest.ok() && manifest->has_value() && (*manifest)->off == 0;
+}
+
+}  // namespace
+
+void ApplyAofDefaults(const DirectiveSet& given, Config* config) {
+  Config named = *config;
+  if (!given.contains(FindDirective("appenddirname")) && config->dbfilename != Config().dbfilename)
+    named.appenddirname = config->dbfilename + "." + config->appenddirname;
+  // Setting appendonly later must not hide an AOF that has this name.
+  if (HasAofDirectory(named)) config->appenddirname = named.appenddirname;
+  if (config->appendonly_given || config->cluster_witness) return;
+  config->appendonly = config->aof_implied =
+      ModeNeedsAof(*config) || !EffectiveSave(*config).empty() || HasLiveAof(*config);
+  // Another server records itself as the owner only after it has loaded its data.
+  const bool available = OwnsAofDirectory(*config) && storage::CheckLock(DataSetOptionsOf(*config)).ok();
+  if (config->aof_implied && !available) config->appenddirname = named.appenddirname;
+}
+
+bool MayStartWithoutAof(const Config& config, const storage::DataSetOptions& options, const absl::Status& error) {
+  return options.aof_implied && storage::IsDiskFull(error) && !ModeNeedsAof(config) && !HasLiveAof(config);
+}
+
+}  // namespace skein::node

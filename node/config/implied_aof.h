@@ -1,0 +1,21 @@
+// What a configuration without `appendonly` implies. The node decides once, at startup.
+#ifndef SKEIN_NODE_CONFIG_IMPLIED_AOF_H_
+#define SKEIN_NODE_CONFIG_IMPLIED_AOF_H_
+
+#include "absl/status/status.h"
+#include "node/config/config.h"
+#include "node/config/tls_only.h"
+#include "storage/folder/options.h"
+
+namespace skein::node {
+
+// Sets appendonly and appenddirname, unless they are in `given`. Reads the data directory, and changes no file.
+void ApplyAofDefaults(const DirectiveSet& given, Config* config);
+
+// Whether `error` says that the disk has no room for the first AOF, which neither the user nor the commit mode
+// requires.
+bool MayStartWithoutAof(const Config& config, const storage::DataSetOptions& options, const absl::Status& error);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_CONFIG_IMPLIED_AOF_H_
