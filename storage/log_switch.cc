@@ -281,10 +281,8 @@ absl::Status LogSwitch::EndBeforeServing(const std::vector<Shard*>& shards) {
   const std::shared_ptr<LogSet> logs = this->logs();
   if (absl::Status status = logs->MarkOff(); !status.ok()) return status;
   for (Shard* const shard : shards) {
-    if (options_.follow) {
-      shard->log()->set_follows(true);
-      shard->log()->KeepBacklog(kInitialBacklogBytes);
-    }
+    if (options_.follow) shard->log()->set_follows(true);
+    shard->log()->KeepBacklog(kInitialBacklogBytes);  // Replicas need the history to see that nothing was lost.
     EndAof(shard);
   }
   KillPoint("switch.detached");

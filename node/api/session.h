@@ -64,8 +64,9 @@ struct ClientState {
   bool redirect = false;                                    // CLIENT CAPA redirect
   uint32_t channels = 0, patterns = 0, shard_channels = 0;  // subscribed to
   bool subscribed() const { return channels + patterns + shard_channels != 0; }
-  // Redis Sentinel gives its connections such names.
-  bool from_redis_sentinel() const { return name.starts_with("sentinel-"); }
+  bool sent_sentinel_hello = false;
+  // Redis Sentinel gives its connections such names, unless the node was busy when it connected.
+  bool from_redis_sentinel() const { return sent_sentinel_hello || name.starts_with("sentinel-"); }
   bool monitor = false;
   // It is sent what it has not asked for one by one.
   bool listens() const { return subscribed() || monitor; }

@@ -33,6 +33,9 @@ PrimaryFacts FactsOfInfo(std::string_view info) {
     if (name == "run_id") facts.run_id = PrintableText(value);
     if (name == "loading") facts.loading = value == "1";
     if (name == "aof_enabled") facts.has_aof = value == "1";
+    if (name == "role") facts.is_replica = value == "slave";
+    if (name == "master_replid") facts.position.replid = value;
+    if (name == "master_repl_offset") facts.position.offset = LeadingNumber(value);
     if (name == "master_replid2") facts.previous.replid = value;
     if (name == "second_repl_offset") facts.previous.offset = LeadingNumber(value) - 1;
     if (name.starts_with("db") && value.starts_with("keys=")) {
@@ -77,11 +80,18 @@ absl::StatusOr<std::optional<PrimaryFacts>> TakeFacts(std::string_view* in) {
 }
 
 bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy) {
-  if (copy.promoted) return true;
-  const bool related = !copy.position.replid.empty() && primary.previous.replid == copy.position.replid;
-  if (related && primary.previous.offset >= copy.position.offset) return false;
+  const auto shares = [&](const RedisPosition& other) {
+    return !other.replid.empty() && other.replid == copy.position.replid;
+  };
+  const auto reaches = [&](const RedisPosition& other) {
+    return shares(other) && other.offset >= copy.position.offset;
+  };
+  if (reaches(primary.position) || reaches(primary.previous)) return false;
+  const bool related = shares(primary.position) || shares(primary.previous);
   // Neither new keys nor new settings make up for a loss.
   if (copy.refusing) return true;
+  if (copy.replaced) return !related && !primary.transient && copy.has_more_live_keys_than(2 * primary.keys);
+  if (copy.promoted) return true;
   // An AOF does not record the replication offset, so only a gross loss can be recognized. Keys may have expired
   // while the primary was down, and clients may have deleted a few since.
   if (!primary.has_aof) return !primary.transient;

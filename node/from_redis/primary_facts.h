@@ -17,9 +17,10 @@ namespace skein::node {
 // The members keep their defaults if the primary refuses the commands.
 struct PrimaryFacts {
   std::string run_id = {};
+  RedisPosition position = {};
   RedisPosition previous = {};  // how far its data follows the history before its present one
   uint64_t keys = 0, expiring_keys = 0;
-  bool loading = false, has_aof = false;
+  bool loading = false, has_aof = false, is_replica = false;
   bool transient = false;  // it has neither an AOF nor save points
 };
 
@@ -34,10 +35,12 @@ struct CopyFacts {
   uint64_t lasting_keys = 0;    // those without a TTL
   bool refusing = false;        // an earlier attempt has found a loss
   bool promoted = false;        // this node has been a primary since it followed that one
+  // The primary has not restarted, but may have other data: Sentinel has promoted it, or it has synchronized itself.
+  bool replaced = false;
   // Whether more than this many keys have not expired. It may have to scan them.
   std::function<bool(uint64_t)> has_more_live_keys_than = {};
 };
-// Whether a restarted primary may lack writes that the copy has.
+// Whether a restarted or replaced primary may lack writes that the copy has.
 bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy);
 
 }  // namespace skein::node

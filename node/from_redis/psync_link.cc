@@ -223,7 +223,7 @@ DataOrigin PsyncLink::Origin() const {
   // A restarted primary has a new replication ID, too.
   return {.shard_id = {},
           .primary_id = primary_name_,
-          .run_id = facts_.run_id.empty() ? announced_.replid : facts_.run_id,
+          .run_id = kRedisRunIdPrefix + (facts_.run_id.empty() ? announced_.replid : facts_.run_id),
           .history = log == nullptr ? std::vector<storage::Reign>() : log->history(),
           .current_ms = loop().now_mono_ms(),
           .superseded_reign = superseded_reign_};
@@ -232,14 +232,20 @@ DataOrigin PsyncLink::Origin() const {
 bool PsyncLink::Vet() {
   OriginBoard& origins = loop().copy().origins();
   const DataOrigin own = origins.Of(0), offered = Origin();
-  const CopyFacts copy{position_, origins.lasting_keys(), origins.refusing(), own.promoted(), [this](uint64_t limit) {
+  const bool same_process = own.run_id == offered.run_id;
+  const CopyFacts copy{.position = position_,
+                       .lasting_keys = origins.lasting_keys(),
+                       .refusing = own.kept(),
+                       .promoted = own.promoted(),
+                       .replaced = own.failed_over || same_process,
+                       .has_more_live_keys_than = [this](uint64_t limit) {
                          const ShardGuard guard(loop().locks(), &host(), ShardGuard::Mode::kWait);
                          return !guard || HasMoreLiveKeysThan(*host().shard(), limit);
                        }};
   Replacement relation = Replacement::kUnrelated;
   if (!announced_.replid.empty() && announced_.replid == position_.replid) {
     relation = Replacement::kSameData;
-  } else if (own.known() && !own.waived && own.run_id != offered.run_id && !host().loading() &&
+  } else if (own.known() && !own.waived && (!same_process || facts_.is_replica) && !host().loading() &&
              MayHaveLostWrites(facts_, copy)) {
     relation = Replacement::kLastCopy;
   }
@@ -252,8 +258,8 @@ bool PsyncLink::Vet() {
   if (announced_.replid.empty()) return true;
   if (verdict.keep_files) loop().copy().file_keeper().Request();
   // The RDB file begins a new history. This node's replicas may follow it if it continues the data that they have.
-  const bool continues =
-      own.primary_id == primary_name_ && !own.waived && !own.promoted() && relation != Replacement::kLastCopy;
+  const bool continues = own.primary_id == primary_name_ && !own.waived && !own.may_be_unique() &&
+                         ((same_process && !facts_.is_replica) || facts_.transient);
   superseded_reign_ = !continues ? "" : own.superseded_reign.empty() ? own.first_reign() : own.superseded_reign;
   return true;
 }

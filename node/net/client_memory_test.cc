@@ -76,6 +76,8 @@ TEST(AvailableMemory, IsTheLeastOfMachineAndCgroups) {
   EXPECT_EQ(AvailableMemory(root), 8000u);
   write("/sys/fs/cgroup/slice/unit/memory.high", "8024\n");
   EXPECT_EQ(AvailableMemory(root), 7000u);
+  write("/sys/fs/cgroup/memory/memory.stat", "cache 0\nhierarchical_memory_limit 7024\n");
+  EXPECT_EQ(AvailableMemory(root), 6000u);
   write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "1000\n");
   EXPECT_EQ(AvailableMemory(root), 0u);
   std::filesystem::remove_all(root);

@@ -24,6 +24,8 @@ ReplicationInfo ReplicationService::Info() const {
       if (node_->shards().lacks_copy().load()) info.priority = 0;
     }
     info.redis = node_->redis_link().Info();
+    // The offset in the stream of Redis is unknown after a restart, and Sentinel must not compare this node's own.
+    if (!info.redis && copy_.origins().Of(0).run_id.starts_with(kRedisRunIdPrefix)) info.redis.emplace();
     info.stopped = copy_.flow_status(0)->stopped.load();
     for (uint32_t i = 0; i < node_->shard_count(); ++i) {
       FlowStatus& s = *copy_.flow_status(i);

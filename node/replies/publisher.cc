@@ -198,6 +198,7 @@ void Publisher::Publish(Call& call, bool sharded) {
   const size_t receivers = outbox_->Publish(sharded ? Kind::kShardChannel : Kind::kChannel, call.argv[1], call.argv[2],
                                             for_peers, /*for_replicas=*/home_->gate().is_primary());
   auto* const session = static_cast<ClientSession*>(call.session);
+  if (session != nullptr && call.argv[1] == "__sentinel__:hello") session->st.sent_sentinel_hello = true;
   const PeerAnswers* const peers = session != nullptr ? session->st.peer_answers.get() : nullptr;
   call.reply->Integer(peers == nullptr ? static_cast<int64_t>(receivers)
                                        : broker_.CountClients(call.argv[1]) + peers->count);

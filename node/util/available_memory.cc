@@ -35,6 +35,12 @@ size_t CgroupMemoryLimit(const std::string& root) {
       std::ifstream file(group.folder + name);
       if (size_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
     }
+    // With cgroup v1, this also covers the parents that a container cannot see.
+    std::ifstream stat(group.folder + "/memory.stat");
+    size_t value = 0;
+    for (std::string name; !group.v2 && stat >> name >> value;) {
+      if (name == "hierarchical_memory_limit") lowest = std::min(lowest, value);
+    }
   }
   return lowest;
 }
@@ -62,7 +68,7 @@ size_t ContainerMemory() {
 
 bool IsInMemory(const std::string& dir) {
   struct statfs system {};
-  return statfs(dir.c_str(), &system) == 0 && system.f_type == TMPFS_MAGIC;
+  return statfs(dir.c_str(), &system) == 0 && (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
 }
 
 size_t AvailableMemory(const std::string& root) {

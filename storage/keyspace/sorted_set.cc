@@ -232,11 +232,11 @@ const ValueTypeRow SortedSetOps::kRow = {
     .apply_limits = [](Entry* entry, const ValueLimits& limits) { return ApplyLimits(entry, limits.sorted_set); },
     .digest =
         [](const Entry& entry, uint64_t seed) {
-          // Their scores say in which order members stand.
+          // Their scores say in which order members stand. Adding 0 turns -0 into 0, as some files of Redis do.
           ValueDigest sum;
           SortedSet(entry).ForEach([&](const ScoredMember& member) {
             const XXH128_hash_t hash = XXH3_128bits_withSeed(member.member.data(), member.member.size(),
-                                                             seed ^ std::bit_cast<uint64_t>(member.score));
+                                                             seed ^ std::bit_cast<uint64_t>(member.score + 0.0));
             sum.low += hash.low64;
             sum.high += hash.high64;
           });

@@ -42,9 +42,13 @@ Replacement JudgeByAnswer(const FlowContext& context, const DataOrigin& origin, 
       answer.version >= kMessagesFlowVersion ? answer.transient : !own.appendonly && EffectiveSave(own).empty();
   // A partly replaced copy cannot be kept. And disabling persistence after the loss does not excuse that loss.
   const bool expendable =
-      context.host->loading() || (transient && !origin.promoted() && !context.loop->copy().holds_last_copy());
-  if (!HasLostRecords({answer.end, answer.history}, OwnDataPosition(context))) return Replacement::kSameData;
-  return expendable ? Replacement::kUnrelated : Replacement::kLastCopy;
+      context.host->loading() || (transient && !origin.kept() && (!origin.promoted() || origin.failed_over));
+  const storage::LogPosition position = OwnDataPosition(context);
+  if (!HasLostRecords({answer.end, answer.history}, position)) return Replacement::kSameData;
+  // Data without a history cannot be compared with that of the node which Sentinel has promoted.
+  const bool succeeded = origin.failed_over && !origin.kept() && position.history.empty() &&
+                         std::ranges::any_of(answer.history, IsPromotion);
+  return expendable || succeeded ? Replacement::kUnrelated : Replacement::kLastCopy;
 }
 
 flow::Answered EventOfAnswer(const FlowContext& context, const LogsyncAnswer& answer) {

@@ -32,6 +32,7 @@ class LocalCopy final : public role::CopyView {
   std::vector<role::LocalLog> Logs() const override;
 
   OriginBoard& origins() { return origins_; }
+  const OriginBoard& origins() const { return origins_; }
   FullSync& full_sync() { return full_sync_; }
   const FullSync& full_sync() const { return full_sync_; }
   FileKeeper& file_keeper() { return file_keeper_; }

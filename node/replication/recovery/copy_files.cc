@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
+#include "node/config/check.h"
+#include "node/config/start.h"
 #include "node/replication/loop_replication.h"
 #include "storage/folder/ownership.h"
 #include "storage/log/record_log.h"
@@ -22,6 +24,9 @@ bus::LogTip TipOf(const storage::RecordLog& log, storage::Lsn end) {
   return tip;
 }
 
+// Standalone servers can share a directory if their data files have different names.
+std::string StandaloneOriginPath(const Config& config) { return PathOf(config, config.dbfilename + ".origin"); }
+
 }  // namespace
 
 void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms, bool quorum) {
@@ -33,17 +38,16 @@ void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis
     }
   });
   if (const ConfigPtr config = node_->config(); !config->cluster_enabled) {
-    // Standalone servers can share a directory if their data files have different names.
-    const std::string path = storage::JoinPath(options.dir, config->dbfilename + ".origin");
-    DataOrigin origin = origin_file_.Load(options, path, histories).front();
+    DataOrigin origin = origin_file_.Load(options, StandaloneOriginPath(*config), histories).front();
     if (!config->replicaof.empty()) configured_primary_ = config->replicaof[0] + ":" + config->replicaof[1];
     // Only an address that the previous process has neither followed nor started with is a new choice of the operator.
     const std::vector<std::string> former = absl::StrSplit(origin.primary_id, ',', absl::SkipEmpty());
     origin.waived = !configured_primary_.empty() && std::ranges::count(former, configured_primary_) == 0;
     edited_primary_ = origin.waived;
-    origin.primary_id = origin.primary_id.substr(0, origin.primary_id.find(','));
-    // A promoted node may have lost its data, and must not pass for a copy then.
-    if (!origin.promoted() || copy_->origins().has_keys()) copy_->origins().Set(0, std::move(origin));
+    uses_snapshot_ = snapshot_ms != 0;
+    // Data with another history must not pass for a copy.
+    origin.primary_id = origin.primary_id.substr(0, origin.history.empty() ? 0 : origin.primary_id.find(','));
+    copy_->origins().Set(0, std::move(origin));
     if (!configured_primary_.empty()) copy_->origins().SetSource(configured_primary_);
     return;
   }
@@ -82,12 +86,16 @@ void CopyFiles::UpdateOrigins(const bus::Topology& topology) {
 void CopyFiles::UpdateStandaloneOrigin(bool following) {
   if (!copy_->origins().Of(0).known() || node_->data().aside()) return;
   // A restart without replicaof is a promotion too.
-  if (!following) copy_->origins().NotePromotion(/*rescued=*/false);
+  if (!following) copy_->origins().NotePromotion();
+  // Caches may share a dbfilename with the owner of the file.
+  const ConfigPtr config = node_->config();
+  if (!config->appendonly && EffectiveSave(*config).empty() && !uses_snapshot_) return;
   DataOrigin origin = copy_->origins().Of(0);
   // An edit of replicaof stays a new choice until that primary's data has arrived.
   if (!origin.waived) edited_primary_ = false;
   if (!edited_primary_) origin.primary_id += "," + configured_primary_;
   origin.current_ms = 0;  // Only elections need the age, so the file is written only when the origin changes.
+  origin_file_.MoveTo(StandaloneOriginPath(*config));
   origin_file_.Save({std::move(origin)}, /*period_ms=*/0);
 }
 

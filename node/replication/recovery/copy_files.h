@@ -50,6 +50,7 @@ class CopyFiles {
   OriginFile origin_file_;
   std::string configured_primary_;  // the address in replicaof at startup, or empty
   bool edited_primary_ = false;     // That address is new, and the data does not come from it yet.
+  bool uses_snapshot_ = false;      // The node has found an RDB file at startup.
   FolderId folder_id_;
   MemoryCopy memory_{node_, copy_, &folder_id_};
   SyncedOffsets synced_offsets_;

@@ -58,14 +58,15 @@ storage::LogPosition PositionOfData(storage::LogPosition position) {
   return position;
 }
 
+bool IsPromotion(const storage::Reign& reign) { return reign.epoch != 0 && !storage::IsRestored(reign); }
+
 bool HasLostRecords(const storage::LogPosition& primary, const storage::LogPosition& replica) {
   const std::optional<storage::Lsn> common =
       storage::CommonPoint(primary.history, primary.end, replica.history, replica.end);
   if (!common.has_value()) return true;
   if (*common == replica.end) return false;
-  // A promotion raises the epoch. A restart begins a reign that has epoch 0, or is marked as restored.
-  const auto next = std::ranges::find(primary.history, *common, &storage::Reign::first_lsn);
-  return next == primary.history.end() || next->epoch == 0 || storage::IsRestored(*next);
+  const auto next = std::ranges::lower_bound(primary.history, *common, {}, &storage::Reign::first_lsn);
+  return next == primary.history.end() || !IsPromotion(*next);
 }
 
 }  // namespace skein::node

@@ -18,9 +18,11 @@ namespace skein::node {
 // The version of a log with this history that ends at `end`.
 bus::copies::LogVersion VersionOf(const std::vector<storage::Reign>& history, storage::Lsn end);
 
-// These take the place of the run ID once a standalone replica has been promoted, and so may have writes of its own.
-// A rescued node held the last copy at that time.
-inline constexpr char kPromotedRunId[] = "promoted", kRescuedRunId[] = "rescued";
+// These take the place of the run ID of a standalone node that may have the only copy of some writes: it has been a
+// primary, or has refused a primary that lacks them, or both.
+inline constexpr char kPromotedRunId[] = "promoted", kKeptRunId[] = "kept", kPromotedAndKeptRunId[] = "promoted-kept";
+// Precedes the run ID of a Redis or Valkey server.
+inline constexpr char kRedisRunIdPrefix[] = "redis-";
 
 struct DataOrigin {
   std::string shard_id;    // as in CLUSTER MYSHARDID; empty outside a cluster
@@ -31,12 +33,14 @@ struct DataOrigin {
   storage::UnixMillis changed_ms = 0;  // of the last write received, by the primary's clock; 0: unknown
   // Standalone: the operator has chosen the present primary since, and so accepts whatever data it has.
   bool waived = false;
+  bool failed_over = false;  // Sentinel has chosen the present primary since.
   // The first reign of an earlier copy of the same Redis primary, which this data has replaced without a loss.
   std::string superseded_reign = {};
 
   bool known() const { return !run_id.empty(); }
-  bool rescued() const { return run_id == kRescuedRunId; }
-  bool promoted() const { return run_id == kPromotedRunId || rescued(); }
+  bool kept() const { return run_id.ends_with(kKeptRunId); }
+  bool promoted() const { return run_id.starts_with(kPromotedRunId); }
+  bool may_be_unique() const { return kept() || promoted(); }
   // In hexadecimal; empty without a history.
   std::string first_reign() const { return history.empty() ? std::string() : history.front().IdHex(); }
 };
@@ -51,6 +55,8 @@ Replacement JudgeByHistory(const DataOrigin& origin, const Upstream& primary,
 // Moves a position back over the reign and time records at the end of the log. Another log that reaches the result
 // lacks no write.
 storage::LogPosition PositionOfData(storage::LogPosition position);
+// A promotion raises the epoch. A restart begins a reign that has epoch 0, or is marked as restored.
+bool IsPromotion(const storage::Reign& reign);
 // Whether a standalone primary lacks records that its replica has, other than by the promotion of a lagging node.
 bool HasLostRecords(const storage::LogPosition& primary, const storage::LogPosition& replica);
 

@@ -82,6 +82,9 @@ TEST(DataOrigin, AStandalonePrimaryHasLostRecordsUnlessItWasPromoted) {
   EXPECT_TRUE(HasLostRecords({2000, {first, storage::NewRestoredReign(1, 900)}}, replica));
   EXPECT_TRUE(HasLostRecords({2000, {storage::NewReign(0, 0)}}, replica));
   EXPECT_TRUE(HasLostRecords({}, replica));
+  const storage::LogPosition restarted{1000, {first, storage::NewRestoredReign(1, 500)}};
+  EXPECT_FALSE(HasLostRecords({2000, {first, storage::NewReign(1, 900)}}, restarted));
+  EXPECT_TRUE(HasLostRecords({2000, {first}}, restarted));
 }
 
 TEST(DataOrigin, RecordsWithoutDataAreNoLoss) {

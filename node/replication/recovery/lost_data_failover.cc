@@ -96,11 +96,11 @@ void LostDataFailover::ReportStandalone() {
       "after a restart, the primary may lack writes that this replica has; this replica keeps its copy and does not "
       "replicate. To keep this copy, run REPLICAOF NO ONE here and make the primary a replica of this node, which "
       "discards the writes that only the primary has.";
-  if (!origin.promoted() && origin.primary_id != primary->name()) {
+  if (!origin.primary_id.empty() && origin.primary_id != primary->name()) {
     const std::string_view source = origin.primary_id;
     const size_t colon = source.rfind(':');
     status = fmt::format(
-        "this replica followed {} before it restarted, and the primary in replicaof lacks that data; this replica "
+        "this replica has data from {}, which the primary in replicaof lacks; this replica "
         "keeps its copy and does not replicate. To keep this copy, run REPLICAOF {} {} here, and correct replicaof.",
         source, source.substr(0, colon), source.substr(colon + 1));
   }

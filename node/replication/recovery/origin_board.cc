@@ -18,7 +18,7 @@ void OriginBoard::Set(uint32_t shard, DataOrigin origin) {
   const storage::MutexLock lock(&mutex_);
   entries_[shard].origin = std::move(origin);
   entries_[shard].shared.reset();
-  entries_[shard].same_service = false;
+  entries_[shard].deposed = false;
   UpdateLacksCopy();
 }
 
@@ -33,7 +33,8 @@ void OriginBoard::UpdateLacksCopy() {
   for (const Entry& entry : entries_) {
     const DataOrigin& origin = entry.origin;
     const std::string& from = origin.shard_id.empty() ? origin.primary_id : origin.shard_id;
-    lacks |= source_.has_value() && (!origin.known() || ((from != *source_ || origin.waived) && !entry.same_service));
+    lacks |= source_.has_value() &&
+             (!origin.known() || from != *source_ || origin.waived || (entry.deposed && !entry.refusing));
   }
   // All loops read its cache line.
   if (lacks != lacks_copy_->load()) lacks_copy_->store(lacks);
@@ -65,6 +66,9 @@ void OriginBoard::SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis
   const storage::MutexLock lock(&mutex_);
   entries_[shard].refusing = refusing;
   entries_[shard].snapshot_ms = snapshot_ms;
+  if (DataOrigin& origin = entries_[shard].origin; refusing && origin.known() && origin.shard_id.empty())
+    origin.run_id = origin.promoted() ? kPromotedAndKeptRunId : kKeptRunId;
+  UpdateLacksCopy();
 }
 
 void OriginBoard::SetLoadedSnapshot(storage::UnixMillis saved_ms) {
@@ -116,25 +120,28 @@ void OriginBoard::Forget() {
 
 void OriginBoard::Repoint(const std::string& primary, bool by_sentinel) {
   const storage::MutexLock lock(&mutex_);
+  if (source_ == primary) return;
   Entry& entry = entries_.front();
   DataOrigin& origin = entry.origin;
-  if (by_sentinel && !origin.waived && (entry.refusing || origin.rescued())) {
-    // Unlike an operator, Sentinel never intends to discard the only copy of some writes.
-    origin.primary_id = primary;
-  } else if (source_ != primary) {
+  origin.failed_over = by_sentinel;
+  if (!by_sentinel) {
     // A replica that returns to the source of its data is protected as if it had never left.
     origin.waived = !source_.has_value() || origin.primary_id != primary;
-    entry.same_service = by_sentinel && source_.has_value() && !lacks_copy_->load();
+  } else if (!source_.has_value()) {
+    if (!origin.promoted()) origin.run_id = kPromotedRunId;
+    origin.primary_id = primary;
+    entry.deposed = true;
+  } else if (origin.primary_id == *source_) {
+    origin.primary_id = primary;
   }
   UpdateLacksCopy();
 }
 
-void OriginBoard::NotePromotion(bool rescued) {
+void OriginBoard::NotePromotion() {
   const storage::MutexLock lock(&mutex_);
-  DataOrigin& origin = entries_.front().origin;
-  if (!origin.known() || origin.waived) origin.primary_id = source_.value_or(origin.primary_id);
-  origin.run_id = rescued || (origin.rescued() && !origin.waived) ? kRescuedRunId : kPromotedRunId;
-  origin.waived = false;
+  Entry& entry = entries_.front();
+  entry.origin.run_id = entry.origin.kept() && !entry.origin.waived ? kPromotedAndKeptRunId : kPromotedRunId;
+  entry.origin.waived = entry.origin.failed_over = entry.deposed = false;
 }
 
 DataOrigin OriginBoard::Of(uint32_t shard) const {

@@ -35,10 +35,11 @@ class OriginBoard {
   void OnTopology(const bus::Topology& topology);
   // Clears the origins when the operator discards the data, so that a full synchronization may replace it.
   void Forget();
-  // This standalone node has been told to follow the named primary. Call before SetSource.
+  // This standalone node has been told to follow the named primary. Call before SetSource. Only an operator can accept
+  // the loss of this node's data.
   void Repoint(const std::string& primary, bool by_sentinel);
-  // This standalone node becomes a primary. `rescued` means that it held the last copy.
-  void NotePromotion(bool rescued);
+  // This standalone node becomes a primary.
+  void NotePromotion();
   // Says whose data this node is meant to hold: the ID of a cluster's shard, or the name of a standalone primary.
   // nullopt means that the node is not a replica.
   void SetSource(std::optional<std::string> source);
@@ -67,7 +68,7 @@ class OriginBoard {
     DataOrigin origin;
     uint64_t keys = 0, lasting_keys = 0;
     bool refusing = false;
-    bool same_service = false;            // Sentinel has named a successor of the primary, so reads continue.
+    bool deposed = false;  // Sentinel has replaced this primary, so its data is served only if the successor lacks it.
     storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
     std::optional<storage::Lsn> shared;   // see SetOutdated
   };

@@ -28,10 +28,10 @@ DataOrigin DecodeOrigin(const std::string& line, const std::vector<storage::Reig
   const std::vector<std::string> words = absl::StrSplit(line, ' ');
   int64_t unix_ms = 0;
   if (words.size() != 5 || !absl::SimpleAtoi(words[4], &unix_ms) || unix_ms < 0) return {};
-  const DataOrigin origin{words[0], words[1], words[2], history, unix_ms - unix_offset_ms};
-  // A promoted node has writes of its own, whatever has become of its log.
-  const bool same_log = std::ranges::find(history, words[3], &storage::Reign::IdHex) != history.end();
-  return same_log || origin.promoted() ? origin : DataOrigin();
+  DataOrigin origin{words[0], words[1], words[2], {}, unix_ms - unix_offset_ms};
+  if (std::ranges::find(history, words[3], &storage::Reign::IdHex) != history.end()) origin.history = history;
+  // Unique writes stay protected, whatever has become of the log.
+  return !origin.history.empty() || origin.may_be_unique() ? origin : DataOrigin();
 }
 
 }  // namespace
@@ -39,7 +39,7 @@ DataOrigin DecodeOrigin(const std::string& line, const std::vector<storage::Reig
 std::string EncodeOrigins(const std::vector<DataOrigin>& origins, int64_t unix_offset_ms) {
   std::string text = absl::StrCat(kOriginHeader, "\n");
   for (const DataOrigin& origin : origins) {
-    if (!origin.known() || (origin.history.empty() && !origin.promoted())) {
+    if (!origin.known() || (origin.history.empty() && !origin.may_be_unique())) {
       text += "-\n";
       continue;
     }
@@ -61,8 +61,8 @@ std::vector<DataOrigin> DecodeOrigins(std::string_view text, const std::vector<s
 std::vector<DataOrigin> OriginFile::Load(const storage::DataSetOptions& options, const std::string& path,
                                          const std::vector<std::vector<storage::Reign>>& histories) {
   fs_ = storage::FileSystemOf(options);
-  path_ = path;
-  const absl::StatusOr<std::string> text = fs_->ReadFile(path_, kMaxOriginFileSize);
+  MoveTo(path);
+  const absl::StatusOr<std::string> text = fs_->ReadFile(path, kMaxOriginFileSize);
   LOG_IF(WARNING, !text.ok() && !absl::IsNotFound(text.status()))
       << text.status().message()
       << "; as a replica, this node serves no reads and cannot be elected until it has reached its primary";
@@ -86,6 +86,11 @@ void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
     changed_.Signal();
   }
   StartWriter();
+}
+
+void OriginFile::MoveTo(const std::string& path) {
+  const storage::MutexLock lock(&mutex_);
+  if (std::exchange(path_, path) != path) saved_.clear();
 }
 
 void OriginFile::AfterSave(std::function<void()> done) {
@@ -118,16 +123,17 @@ void OriginFile::Stop() {
 
 void OriginFile::Run() {
   while (true) {
-    std::string text;
+    std::string text, path;
     {
       const storage::MutexLock lock(&mutex_);
       while (!pending_.has_value() && !stopped_) changed_.Wait(&mutex_);
       if (!pending_.has_value()) return;
       text = std::move(*pending_);
+      path = path_;
       pending_.reset();
       writing_ = true;
     }
-    const absl::Status status = fs_->ReplaceFile(path_, text);
+    const absl::Status status = fs_->ReplaceFile(path, text);
     LOG_IF(WARNING, !status.ok() && !failing_.load())
         << status.message()
         << "; until this file can be written, a restart may leave this node unable to serve reads or be elected";

@@ -20,7 +20,8 @@ namespace skein::node {
 
 // `unix_offset_ms` is Unix time minus CLOCK_MONOTONIC.
 std::string EncodeOrigins(const std::vector<DataOrigin>& origins, int64_t unix_offset_ms);
-// Returns one origin for each log in `histories`. An origin is unknown unless `text` describes its log.
+// Returns one origin for each log in `histories`. An origin has no history unless `text` describes its log, and
+// is then unknown, unless its data may be unique.
 std::vector<DataOrigin> DecodeOrigins(std::string_view text, const std::vector<std::vector<storage::Reign>>& histories,
                                       int64_t unix_offset_ms);
 
@@ -37,6 +38,8 @@ class OriginFile {
   // Loop 0. Writes in the background: at once if an origin has changed, and every `period_ms` if only its time has.
   // A failed write is repeated.
   void Save(std::vector<DataOrigin> origins, int64_t period_ms);
+  // Loop 0. The next Save writes to this path.
+  void MoveTo(const std::string& path);
   // Calls `done`, on any thread, once the write of what Save has queued has succeeded or failed.
   void AfterSave(std::function<void()> done);
   // Completes the last write. Later calls of Save do nothing.
@@ -48,7 +51,6 @@ class OriginFile {
   void Run();
 
   storage::FileSystem* fs_ = nullptr;
-  std::string path_;
   // What Save last queued, and when.
   std::vector<DataOrigin> saved_;
   int64_t saved_ms_ = 0;
@@ -56,6 +58,7 @@ class OriginFile {
 
   storage::Mutex mutex_;
   storage::CondVar changed_;
+  std::string path_ ABSL_GUARDED_BY(mutex_);
   std::optional<std::string> pending_ ABSL_GUARDED_BY(mutex_);  // a newer text replaces it
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false, writing_ ABSL_GUARDED_BY(mutex_) = false;
   std::vector<std::function<void()>> waiters_ ABSL_GUARDED_BY(mutex_);

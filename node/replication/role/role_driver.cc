@@ -32,7 +32,6 @@ void RoleDriver::Post(role::Event event) {
 }
 
 void RoleDriver::Promote(uint64_t epoch, Done done) {
-  if (waiting_.empty()) rescuing_ = copy_->holds_last_copy();
   waiting_.emplace(epoch, std::move(done));
   Handle(role::Promote{epoch});
 }
@@ -157,7 +156,7 @@ void RoleDriver::Do(const role::BeginReigns& effect) {
       return report(absl::FailedPreconditionError(error));
     storage::KillPoint("reign.begun");
     if (saves_promotion) {
-      copy_->origins().NotePromotion(rescuing_);
+      copy_->origins().NotePromotion();
       files_->UpdateStandaloneOrigin(/*following=*/false);
     }
     storage::Flows* const flows = node_->data().flows();

@@ -64,7 +64,6 @@ class RoleDriver {
   role::RoleMachine machine_;
   std::multimap<uint64_t, Done> waiting_;  // for promotions, by epoch
   std::optional<int64_t> asked_ms_;        // the first Ask
-  bool rescuing_ = false;                  // This node held the last copy when the waiting promotions began.
   RoleGuard guard_;                        // as last sent to the loops
   std::atomic<bool> lacks_replicas_{false};
   int64_t next_reshape_ms_ = 0;

@@ -232,6 +232,12 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, 
     return absl::FailedPreconditionError("--shared-state needs a whole backup that was taken with that option");
   }
   if (with_shared_state) RETURN_IF_ERROR(write_shared_state(/*dry_run=*/true));
+  if (replace) {
+    if (databases.WillChange(contents.first_key.db)) contents.first_key.db = 0;  // it may not be selectable yet
+    // FLUSHALL ignores key patterns, so the user must also be allowed a key that only ~* covers.
+    for (const Key& key : {contents.first_key, Key{contents.first_key.db, "\x01"}})
+      RETURN_IF_ERROR(patience.Retry([&] { return target.CheckMayRestore(key); }));
+  }
   if (arguments.dry_run()) {
     for (const uint32_t database : contents.whole) {
       if (databases.WillChange(database)) output.Say(fmt::format("Would make database {} whole.", database));
@@ -242,12 +248,6 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, 
     return absl::OkStatus();
   }
   DeferInterrupts();
-  if (replace) {
-    if (databases.WillChange(contents.first_key.db)) contents.first_key.db = 0;  // it may not be selectable yet
-    // FLUSHALL ignores key patterns, so the user must also be allowed a key that only ~* covers.
-    for (const Key& key : {contents.first_key, Key{contents.first_key.db, "\x01"}})
-      RETURN_IF_ERROR(patience.Retry([&] { return target.CheckMayRestore(key); }));
-  }
   RETURN_IF_ERROR(databases.ChangeBeforeFlush());
   const absl::StatusOr<uint64_t> expired = Load(files, contents, arguments, target, databases, patience, output);
   if (!expired.ok()) {

@@ -104,7 +104,8 @@ def test_restore_loads_the_files_that_it_has_verified(make_node: Factory, backup
 def test_a_user_who_cannot_restore_does_not_flush(make_node: Factory, backup: pathlib.Path, rules: str) -> None:
     target = with_key(make_node, "old")
     target.call("ACL", "SETUSER", "default", *rules.split())
-    assert "NOPERM" in admin("restore", backup, at(target), "--replace", code=2)
+    for options in (["--dry-run"], []):
+        assert "NOPERM" in admin("restore", backup, at(target), "--replace", *options, code=2)
     assert target.call("DBSIZE") == 1
 
 

@@ -256,6 +256,7 @@ def test_the_files_of_a_clean_shutdown_load_with_either_setting(make_node: MakeN
 def test_changes_that_redis_does_not_log_are_no_reason_to_refuse(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     folder = tmp_path / "data"
     with Peer(folder, "--appendonly", "yes", "--save", "3600 1") as peer:
+        peer.call("ZADD", "scores", "-0", "first")
         peer.call("XADD", "jobs", "1-1", "job", 1)
         peer.call("XGROUP", "CREATE", "jobs", "workers", 0)
         for position in ">", "0":  # The second read raises the delivery count.

@@ -304,12 +304,91 @@ def test_a_node_that_was_promoted_without_a_copy_keeps_its_writes(make_node: Mak
     if saved:
         assert promoted.terminate() == 0
         primary.start()
-        await_refusal(promoted.start(), 5)
+        await_status(promoted.start(), "keeps its copy")
+        assert held_keys(promoted) == 5
     else:
         promoted.kill()
-        with pytest.raises(resp.Error, match="LOADING"):
-            promoted.start().call("GET", "later0")
+        promoted.start()
+    with pytest.raises(resp.Error, match="LOADING"):
+        promoted.call("GET", "key0")
+    if not saved:
         await_following(promoted, primary.start(), 0)
+
+
+def test_a_cancelled_replicaof_does_not_protect_unrelated_data(make_node: Make) -> None:
+    primary, node = make_node(**SNAPSHOTS), make_node(**SNAPSHOTS).start()
+    write(node, 5, "unrelated")
+    node.call("REPLICAOF", "127.0.0.1", primary.port)
+    node.call("REPLICAOF", "NO", "ONE")
+    assert node.terminate() == 0
+    node.directives["replicaof"] = ("127.0.0.1", primary.port)
+    write(primary.start())
+    await_following(node.start(), primary, KEYS)
+
+
+@pytest.mark.parametrize("change", [{"rdb-dialect": "valkey"}, {"dbfilename": "other.rdb"}], ids=str)
+def test_a_refusal_outlasts_changes_to_the_files(make_node: Make, change: dict[str, str]) -> None:
+    primary = make_node(**SNAPSHOTS).start()
+    replica = replica_of(make_node, primary, {**SNAPSHOTS, "enable-protected-configs": "yes"})
+    wipe(primary)
+    primary.start()
+    await_refusal(replica)
+    replica.call("CONFIG", "SET", *next(iter(change.items())))
+    await_inquiries(primary)
+    assert replica.terminate() == 0
+    replica.directives.update(change)
+    await_status(replica.start(), "keeps its copy")
+    assert held_keys(replica) == KEYS
+
+
+def test_a_cache_leaves_the_origin_of_another_server_alone(make_node: Make) -> None:
+    primary, other = make_node(**SNAPSHOTS).start(), make_node(**TRANSIENT).start()
+    replica = replica_of(make_node, primary)
+    cache = replica_of(make_node, other, {**TRANSIENT, "dir": str(replica.folder)})
+    assert cache.terminate() == 0 and replica.terminate() == 0
+    wipe(primary)
+    primary.start()
+    await_refusal(replica.start())
+
+
+@pytest.mark.parametrize("before, after", [("yes", "no"), ("no", "yes")])
+def test_a_restart_with_another_appendonly_keeps_the_history(make_node: Make, before: str, after: str) -> None:
+    primary = make_node(**{**SNAPSHOTS, "appendonly": before}).start()
+    replica = replica_of(make_node, primary, {**SNAPSHOTS, "appendonly": before})
+    assert primary.terminate() == 0
+    primary.directives["appendonly"] = replica.directives["appendonly"] = after
+    write(primary.start(), 1, "later")
+    await_following(replica, primary, KEYS + 1)
+    assert replica.terminate() == 0
+    wipe(primary)
+    primary.start()
+    await_refusal(replica.start(), KEYS + 1)
+
+
+@pytest.mark.parametrize("emptied", [False, True])
+def test_a_replica_of_a_redis_replica(make_node: Make, emptied: bool) -> None:
+    root = redis_primary.start_primary(make_node, "redis-7.0", **SNAPSHOTS)
+    middle = redis_primary.start_primary(make_node, "redis-7.0", replicaof=("127.0.0.1", root.port), **SNAPSHOTS)
+    write(root)
+    last = make_node(replicaof=("127.0.0.1", middle.port), **SNAPSHOTS).start()
+    await_that(lambda: linked(middle))
+    await_following(last, middle, KEYS)
+    if emptied:
+        wipe(root)
+        root.start()
+        await_refusal(last)
+    else:
+        assert middle.terminate() == 0
+        write(root, 1, "later")
+        await_following(last, middle.start(), KEYS + 1)
+
+
+def test_a_restarted_replica_of_redis_claims_no_offset(make_node: Make) -> None:
+    primary = redis_primary.start_primary(make_node, "redis-7.0", **AOF)
+    replica = replica_of(make_node, primary, AOF)
+    assert replica.terminate() == 0
+    primary.kill()
+    assert int(replication(replica.start())["slave_repl_offset"]) <= 1
 
 
 def test_a_promotion_is_saved_once_the_file_can_be_written(make_node: Make) -> None:
@@ -353,10 +432,10 @@ def test_the_end_of_a_chain_follows_a_restarted_replica_of_redis(make_node: Make
         await_following(last, middle, KEYS + 6)
 
 
-def repoint_as_sentinel(node: harness.Node, primary: harness.Node) -> None:
+def repoint_as_sentinel(node: harness.Node, primary: harness.Node, named: bool = True) -> None:
+    greeting = ("CLIENT", "SETNAME", "sentinel-0a1b2c3d-cmd") if named else ("PUBLISH", "__sentinel__:hello", "")
     with node.client() as client:
-        replies = client.pipeline([("CLIENT", "SETNAME", "sentinel-0a1b2c3d-cmd"), ("MULTI",),
-                                   ("SLAVEOF", "127.0.0.1", primary.port), ("EXEC",)])
+        replies = client.pipeline([greeting, ("MULTI",), ("SLAVEOF", "127.0.0.1", primary.port), ("EXEC",)])
     assert replies[-1] == [b"OK"]
 
 
@@ -415,7 +494,43 @@ def test_a_replica_that_sentinel_has_repointed_still_has_its_copy(make_node: Mak
     successor.kill()
     repoint_as_sentinel(replica, successor)
     assert replica.call("DBSIZE") == KEYS and replication(replica)["slave_priority"] == "100"
-    await_following(replica, successor.start(), 0)
+    successor.start()
+    await_refusal(replica)
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("directives", [SNAPSHOTS, AOF], ids=["snapshots", "aof"])
+@pytest.mark.parametrize("emptied", [False, True])
+def test_sentinel_replaces_a_copy_only_if_the_successor_has_lost_nothing(make_node: Make, directives: dict[str, Any],
+                                                                         emptied: bool) -> None:
+    primary = make_node(**directives).start()
+    replica, successor = replica_of(make_node, primary, directives), make_node(**directives).start()
+    follow(successor, primary)
+    caught_up(primary, successor)
+    successor.call("REPLICAOF", "NO", "ONE")
+    write(primary, 1, "unreplicated")
+    caught_up(primary, replica)
+    write(successor, 5, "later")
+    assert primary.terminate() == 0
+    primary.start()
+    if emptied:
+        wipe(successor)
+        successor.start()
+    for node in (replica, primary):
+        repoint_as_sentinel(node, successor, named=node is replica)
+        await_refusal(node, KEYS + 1) if emptied else await_following(node, successor, KEYS + 5)
+
+
+def test_a_holder_is_not_erased_by_a_sibling_without_persistence(make_node: Make) -> None:
+    primary, sibling = make_node(**SNAPSHOTS).start(), make_node(**TRANSIENT).start()
+    replica = replica_of(make_node, primary)
+    wipe(primary)
+    primary.start()
+    await_refusal(replica)
+    primary.kill()
+    assert replica.terminate() == 0
+    repoint_as_sentinel(replica.start(), sibling)
+    await_refusal(replica)
 
 
 @pytest.mark.parametrize("remedy", ["edit", "keep", "discard"])
