@@ -11,6 +11,7 @@
 #include "storage/base/wall_clock.h"
 #include "storage/data_set.h"
 #include "storage/folder/aof_reader.h"
+#include "storage/folder/known_snapshots.h"
 #include "storage/rdb/encoder.h"
 #include "storage/saver_testing.h"
 
@@ -314,7 +315,46 @@ DataSetOptions Implied(FileSystem* fs) {
   return options;
 }
 
-// IMPLIED
+void ExpectAfterEveryCut(std::vector<Disk> disks, const Contents& want) {
+  ASSERT_FALSE(disks.empty());
+  for (size_t i = 0; i < disks.size(); ++i) {
+    ASSERT_EQ(DataSet::Check(Implied(disks[i].get())), absl::OkStatus()) << i;
+    ASSERT_EQ(ServedData(Implied(disks[i].get())).Read(), want) << "cut " << i << " of " << disks.size();
+  }
+}
+
+TEST(ImpliedAof, L12_AnInterruptedSaveIsNeverTakenForARestore) {
+  FaultFileSystem fs;
+  ServedData data(Implied(&fs));
+  Fill(&data, "saved");
+  Save(&data);
+  Fill(&data, "logged");
+  data.AwaitDurable();
+  PowerCuts cuts(&fs);
+  Save(&data);
+  std::vector<Disk> disks = cuts.End();
+  for (const Disk& disk : disks) EXPECT_EQ(*OriginOfSnapshot(disk.get(), kDump), SnapshotOrigin::kOwn);
+  ExpectAfterEveryCut(std::move(disks), data.Read());
+}
+
+TEST(ImpliedAof, L12_AnInterruptedRestoreIsCompleted) {
+  FaultFileSystem fs;
+  Contents want;
+  std::string backup;
+  {
+    ServedData data(Implied(&fs));
+    Fill(&data, "wanted");
+    Save(&data);
+    want = data.Read();
+    backup = fs.Bytes(kDump);
+    Fill(&data, "mistake");
+    Save(&data);
+  }
+  Put(&fs, backup);
+  PowerCuts cuts(&fs);
+  { const ServedData data(Implied(&fs)); }
+  ExpectAfterEveryCut(cuts.End(), want);
+}
 
 // ---- Damage --------------------------------------------------------------------------------------------------------
 

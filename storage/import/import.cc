@@ -400,8 +400,8 @@ absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::un
 
 absl::Status Convert(const DataSetOptions& options, const ImportSource& source) {
   LOG(WARNING) << source.path << ": importing it";
-  const bool keeps_dump = options.aof_implied && source.kind == ImportSource::Kind::kRdb;
-  const std::vector<LogPosition> positions = keeps_dump ? UsablePositions(options) : std::vector<LogPosition>();
+  const bool is_dump = source.kind == ImportSource::Kind::kRdb;
+  const std::vector<LogPosition> positions = is_dump ? UsablePositions(options) : std::vector<LogPosition>();
   const std::vector<std::unique_ptr<Shard>> shards =
       ScratchShards(options, positions.empty() ? options.shards : static_cast<uint32_t>(positions.size()));
   // A position stands for the whole file. Expired keys stay until the primary logs their deletion.
@@ -413,7 +413,7 @@ absl::Status Convert(const DataSetOptions& options, const ImportSource& source) 
   absl::StatusOr<std::string> aside = FreeName(FileSystemOf(options), options.dir, source.name, "imported");
   if (!aside.ok()) return aside.status();
   std::vector<Move> moves;
-  if (!keeps_dump) moves.push_back({source.name, *std::move(aside)});
+  if (!is_dump || !options.aof_implied) moves.push_back({source.name, *std::move(aside)});
   std::vector<std::string> older = source.older;
   if (options.aof_implied) std::erase(older, options.save.rdb_name);
   const absl::Status status = PutInPlace(

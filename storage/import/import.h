@@ -72,7 +72,7 @@ absl::StatusOr<ImportReport> ReadRdbFile(const DataSetOptions& options, const st
 
 // Makes a data set of it, in place; under the folder's lock. Killed at any point the old files are there, or the new
 // data set is, or an interrupted flip that FinishInterrupted ends. The old files are kept aside,
-// but the RDB file stays in place beside an implied AOF, which also continues its replication position.
+// but the RDB file stays in place beside an implied AOF. The logs continue its replication position.
 absl::Status Convert(const DataSetOptions& options, const ImportSource& source);
 
 // Makes a data set, likewise, of the one there is and of the RDB file beside it, each of which holds the newest of some
