@@ -22,6 +22,7 @@ struct LastingFault {
   void (*inject)(QuorumCluster& cluster, int n);
   bool votes;    // the node can still vote
   bool network;  // waits for it follow the quorum timeout, and not the node timeout
+  bool loses_backlog = false;
 };
 
 void HangDisk(QuorumCluster& cluster, int n) {
@@ -36,10 +37,18 @@ void FillDisk(QuorumCluster& cluster, int n) {
 }
 
 void StallFlows(QuorumCluster& cluster, int n) {
-  // A lost backlog would be a third fault. During the full synchronization, a simulated replica cannot report the
-  // stall, and is removed only after the node timeout.
-  cluster.plane().KeepBacklogs();
   for (int peer = 0; peer < cluster.world().size(); ++peer) cluster.plane().Stall(n, peer, 1, kForeverMs);
+}
+
+void StallFlowsWithBacklog(QuorumCluster& cluster, int n) {
+  cluster.plane().KeepBacklogs();
+  StallFlows(cluster, n);
+}
+
+// Reconnecting starts a full synchronization, during which the replica cannot report the stall.
+void StallFlowsWithoutBacklog(QuorumCluster& cluster, int n) {
+  cluster.plane().LoseBacklog(n);
+  StallFlows(cluster, n);
 }
 
 constexpr LastingFault kLastingFaults[] = {
@@ -49,7 +58,8 @@ constexpr LastingFault kLastingFaults[] = {
     {"SendsNothing", [](QuorumCluster& c, int n) { CutAll(c.world(), n, true, false); }, false, true},
     {"ReceivesNothing", [](QuorumCluster& c, int n) { CutAll(c.world(), n, false, true); }, false, true},
     {"ClosedPort", [](QuorumCluster& c, int n) { c.world().ailments(n).port_closed = true; }, true, true},
-    {"StalledFlows", StallFlows, true, true},
+    {"StalledFlows", StallFlowsWithBacklog, true, true},
+    {"StalledFlowsAndLostBacklog", StallFlowsWithoutBacklog, true, true, /*loses_backlog=*/true},
     {"StuckLoops", [](QuorumCluster& c, int n) { c.world().SetHealthy(n, false); }, true, false},
     {"HungDisk", HangDisk, false, false},
     {"FullDisk", FillDisk, false, false},
@@ -87,6 +97,9 @@ class FaultPair : public testing::TestWithParam<std::tuple<LastingFault, SecondF
       }
     }
     EXPECT_GT(checked_, runs_ / 2) << "too many runs have left no healthy in-sync copy";
+    if (lasting_.loses_backlog) {
+      EXPECT_GT(resynchronized_, 0) << "no run has needed a full synchronization";
+    }
   }
 
  private:
@@ -106,6 +119,7 @@ class FaultPair : public testing::TestWithParam<std::tuple<LastingFault, SecondF
     QuorumCluster& cluster = faulty.cluster();
     cluster.clients().SetIdle(run.idle);
     cluster.Pass(100);
+    const uint64_t full_syncs = cluster.plane().full_syncs();
     lasting_.inject(cluster, run.sick);
     cluster.Pass(run.gap_ms);
     second_.crashes ? faulty.world().Crash(run.struck) : faulty.world().Freeze(run.struck);
@@ -117,15 +131,18 @@ class FaultPair : public testing::TestWithParam<std::tuple<LastingFault, SecondF
     ++checked_;
     cluster.clients().SetIdle(false);
     // A copy that has restarted waits a node timeout for one that may have more records (rule 13).
-    const int64_t deadline = third_copy && lasting_.network ? 3500 : 2 * kNodeTimeoutMs + 1000;
+    // "Failures" in docs/consistency.md states the deadlines after a lost backlog.
+    const int64_t removal_ms = lasting_.loses_backlog ? kNodeTimeoutMs : 0;
+    const int64_t deadline = third_copy && lasting_.network ? 3500 + removal_ms : 2 * kNodeTimeoutMs + 1000;
     ASSERT_LE(faulty.LongestOutage(1000, deadline), deadline)
         << run.layout.shards << " shards of " << run.layout.copies << (run.idle ? ", idle" : "") << "; node "
         << run.sick << ", and node " << run.struck << " after " << run.gap_ms << " ms" << faulty.Describe();
+    resynchronized_ += cluster.plane().full_syncs() > full_syncs ? 1 : 0;
   }
 
   const LastingFault lasting_ = std::get<0>(GetParam());
   const SecondFault second_ = std::get<1>(GetParam());
-  int runs_ = 0, checked_ = 0;
+  int runs_ = 0, checked_ = 0, resynchronized_ = 0;
 };
 INSTANTIATE_TEST_SUITE_P(Quorum, FaultPair,
                          testing::Combine(testing::ValuesIn(kLastingFaults), testing::ValuesIn(kSecondFaults)),

@@ -108,7 +108,7 @@ flow::Event QuorumPlane::Answer(int n, int shard, int p, const flow::Request& re
     opened.progress->owes_since_ms[shard] = -1;
   }
   // Sometimes the backlog is too short.
-  const bool full = !fetches && (!related || (world_.random().Below(8) == 0 && !keeps_backlogs_));
+  const bool full = !fetches && (!related || (world_.random().Below(8) == 0 && !keeps_backlogs_) || n == lost_backlog_);
   opened.sent = full ? source.end() : common;
   if (full) opened.loaded_ms = world_.now() + 1 + static_cast<int64_t>(world_.random().Below(world_.faults.sync_ms));
   return flow::Answered{.kind = full ? Kind::kFull : Kind::kContinue};

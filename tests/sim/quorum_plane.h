@@ -86,6 +86,8 @@ class QuorumPlane final : public DataPlane {
   uint64_t copy(int n) const { return nodes_[n].copy; }
   // From now on, a replica that could continue its log is never given a full synchronization by chance.
   void KeepBacklogs() { keeps_backlogs_ = true; }
+  // From now on, node `n` is given a full synchronization whenever it connects to its primary.
+  void LoseBacklog(int n) { lost_backlog_ = n; }
   uint64_t full_syncs() const { return full_syncs_; }
   uint64_t truncations() const { return truncations_; }
 
@@ -204,6 +206,7 @@ class QuorumPlane final : public DataPlane {
   uint32_t next_record_ = 1;
   uint64_t full_syncs_ = 0, truncations_ = 0;
   bool keeps_backlogs_ = false;
+  int lost_backlog_ = -1;  // see LoseBacklog
 };
 
 }  // namespace skein::sim
