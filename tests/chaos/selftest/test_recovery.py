@@ -82,3 +82,16 @@ def test_a_round_without_its_stall_fails(play: Play, monkeypatch: pytest.MonkeyP
         monkeypatch.setattr(scene.fleet.net, "stall", lambda stalls: setattr(scene.fleet, "patience", 1))
         return catalogue.FAULTS["stall-records-alone"].act(scene)
     assert "the flows do not stall" in play(act)
+
+
+@pytest.mark.parametrize("mode", ["memory", "quorum"])
+def test_a_round_fails_if_wait_counts_a_stalled_replica(mode: str, play: Play, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The relay only pretends to stall the flows, so every replica confirms every write."""
+    def act(scene: Scene) -> str:
+        assert scene.fleet.quorum == (mode == "quorum")
+        monkeypatch.setattr(scene.fleet.net, "stall", lambda stalls: None)
+        monkeypatch.setattr(scene.fleet.net, "has_stalled", lambda stalls: True)
+        monkeypatch.setattr(scene.random, "random", lambda: 0.9)  # Half of the quorum rounds would not write.
+        return catalogue.FAULTS["stall-records-alone"].act(scene)
+    monkeypatch.setattr(campaign, "COMMON", [*campaign.COMMON, "--write-commit=" + mode])
+    assert "counts 2 replicas for writes to storage shard 0, but only 1 can confirm" in play(act)

@@ -13,13 +13,14 @@ from targets.relay import Direction, Stall
 
 
 def _write(scene: Scene, primary: Node, stalls: list[Stall]) -> None:
-    """Writes to each storage shard, and confirms that with WAIT if a replica still has a working flow for it."""
+    """Writes to each storage shard, and checks that WAIT counts only the replicas with a working flow for it."""
+    replicas = len(scene.roles[primary])
     for shard in range(ledger.storage_shards(primary)):
-        working = len(scene.roles[primary]) - sum(stall.shard == shard for stall in stalls)
-        if scene.fleet.quorum:  # Starved replicas reconnect, and WAIT counts them only when all their flows work again.
-            working = 0
-        scene.ledger.write_to_storage_shard(primary, shard, working)
-        scene.note("WAIT %d has confirmed writes to storage shard %d" % (working, shard))
+        working = replicas - sum(stall.shard == shard for stall in stalls)
+        # In quorum mode a starved replica reconnects, and WAIT counts it only when all its flows work again.
+        least = replicas - len(stalls) if scene.fleet.quorum else working
+        count = scene.ledger.write_to_storage_shard(primary, shard, least, most=working)
+        scene.note("WAIT counts %d of %d replicas for the writes to storage shard %d" % (count, replicas, shard))
 
 
 @contextlib.contextmanager
