@@ -44,6 +44,8 @@ void Blocking::Begin(ClientSession& s, const ShardWork& work, const Awaited& awa
   ++loop_->stats().blocked;
   auto client = std::make_unique<BlockedClient>(work, loop_->index(), deferred_->Defer(s), s.block->probe);
   client->user = s.st.account;
+  DCHECK(locks_->Holds(host) || locks_->shared().host_of_blocked_clients() == &host)
+      << "slot lock rule 5: the blocked clients are not locked for a pop";
   host.blocked().Add(std::move(client), awaited);
   retries_.Schedule(host, s.st.id, awaited);
   if (s.st.forwarded) s.relay->OnBlocked(work.argv, awaited);

@@ -298,12 +298,14 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
   LogPoints points{admitted.point};
   s.script_restarts = false;
   if (admitted.how == WorkResult::kRan) {
+    DCHECK(!s.continued || !parts_.home->gate().guard.stale) << "query rule 4: a command runs again on stale data";
     if (s.continued == nullptr) parts_.meter->Show(*work.spec, work.caller, work.argv);
     Call call = executor.CallOf(*work.spec, work.argv, reply.writer(), work.caller);
     call.first_key = work.first_key;
     call.session = &s;
     p.info->script ? work.spec->run(call) : executor.RunOnAllShards(call);
     points = executor.EndUnit(work);
+    DCHECK_GE(points.size(), hosts.size()) << "query rule 4: a reply skips the commit point of a storage shard";
     if (p.info->script) s.script_restarts = parts_.scripts->TakeRestart();
     if (s.continued != nullptr) {
       // A flush writes in its first run, and a later WAIT must cover that.

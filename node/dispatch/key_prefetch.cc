@@ -55,7 +55,7 @@ void KeyPrefetch::FetchFields(const CommandBatch& batch, uint32_t db, bool share
     hints.push_back(storage::PrefetchPiece(host.shared_shard().keyspace(), db, *p.key, batch.argv(i)[p.info->field]));
   }
   for (const storage::FieldHint& hint : hints) storage::PrefetchField(hint);
-  if (shared) locks_.shared().slots().Release();
+  if (shared) locks_.shared().UnlockSlots();
 }
 
 }  // namespace skein::node

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "glog/logging.h"
 #include "node/acl/access_control.h"
 #include "node/runtime/loops.h"
 
@@ -61,7 +62,7 @@ void MessageOutbox::Swap(MessageOutbox* other) {
 void MessageOutbox::Add(const ListedMessage& message) {
   constexpr size_t kMaxBytes = size_t{32} << 20;
   if (messages_.bytes() <= kMaxBytes && messages_.TryReserve(message)) return messages_.Add(message);
-  Commit();
+  PassToBroker(nullptr);
   ++spills_;
   // An inbox that has no memory for the message disconnects its receivers.
   messages_.TryReserve(message) ? messages_.Add(message)
@@ -69,6 +70,11 @@ void MessageOutbox::Add(const ListedMessage& message) {
 }
 
 void MessageOutbox::Commit(Broker::Inbox* earlier) {
+  DCHECK(has_staged_ == nullptr || !has_staged_()) << "slot lock rule 3: messages are committed before staged records";
+  PassToBroker(earlier);
+}
+
+void MessageOutbox::PassToBroker(Broker::Inbox* earlier) {
   const LoopSet wake = broker_->Commit(messages_, loop_->index(), earlier, LsnForFollowers());
   messages_.Clear();
   invalidated_all_ = 0;

@@ -23,6 +23,8 @@ class MessageOutbox {
 
   // `log_end` returns the end of storage shard 0's log, including the records that this loop has appended.
   void set_log_end(std::function<uint64_t()> log_end) { log_end_ = std::move(log_end); }
+  // `has_staged` returns whether this loop has records that are not in their logs yet. Only assertions call it.
+  void set_has_staged(std::function<bool()> has_staged) { has_staged_ = std::move(has_staged); }
 
   // With a shard's lock. Returns the number of receivers on this node. See Followers for `for_replicas`.
   size_t Publish(ListedMessage::Kind kind, std::string_view channel, std::string_view text, bool for_peers,
@@ -58,6 +60,7 @@ class MessageOutbox {
 
  private:
   void Add(const ListedMessage& message);
+  void PassToBroker(Broker::Inbox* earlier);
   // The position at which replicas get the messages that are committed now.
   uint64_t LsnForFollowers() const { return broker_->followers().any() ? log_end_() : 0; }
   // Queues an invalidation for the clients in recipients_.
@@ -66,6 +69,7 @@ class MessageOutbox {
   EventLoop* const loop_;
   Broker* const broker_;
   std::function<uint64_t()> log_end_;
+  std::function<bool()> has_staged_;
   MessageList messages_;
   bool for_peers_ = false;
   uint64_t spills_ = 0;

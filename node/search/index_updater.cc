@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "glog/logging.h"
 #include "storage/keyspace/entry_ops.h"
 #include "storage/keyspace/keyspace.h"
 
@@ -98,6 +99,8 @@ void IndexUpdater::PushChanges(bool record_ended) {
       Outgoing& out = outgoing[index.id];
       out.definition = index.definition;
       out.changes.push_back(capture.has_value() ? IndexChange(*std::move(capture)) : ErasedKey{key});
+      DCHECK(!was_document || touched.image != nullptr || !indexes_->live().at(index.id)->wants_images())
+          << "query rule 3: a writer does not keep the earlier value";
       if (was_document && touched.image != nullptr) out.images.push_back(touched.image);
     });
   }
@@ -105,6 +108,7 @@ void IndexUpdater::PushChanges(bool record_ended) {
   for (auto& [id, out] : outgoing) {
     LiveIndex& index = *indexes_->live().at(id);
     if (!record_ended) index.RestartUnstartedJobs();
+    DCHECK(record_ended || !index.HasUnstartedJobs()) << "query rule 7: a job could see half of a record";
     index.Push(out.definition, out.changes, out.images);
   }
 }

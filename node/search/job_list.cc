@@ -1,5 +1,9 @@
 #include "node/search/job_list.h"
 
+#include <algorithm>
+
+#include "glog/logging.h"
+
 namespace skein::node {
 
 JobList::Ticket JobList::Add(SearchJobPtr job, uint64_t batch) {
@@ -29,6 +33,10 @@ const JobList::Listed* JobList::Find(Ticket ticket) const {
   return found == jobs_.end() ? nullptr : &found->second;
 }
 
+bool JobList::any_reading() const {
+  return std::ranges::any_of(jobs_, [](const auto& pair) { return pair.second.reading; });
+}
+
 const std::pair<const JobList::Ticket, JobList::Listed>* JobList::Next() const {
   const auto next = jobs_.upper_bound(last_started_);
   return next == jobs_.end() ? nullptr : &*next;
@@ -38,6 +46,7 @@ void JobList::BeginReading(Ticket ticket, uint64_t applied_batch) {
   last_started_ = ticket;
   pinned_.erase(ticket);
   Listed& listed = jobs_.at(ticket);
+  DCHECK_GE(applied_batch, listed.batch) << "query rule 2: a job runs before an earlier change has been applied";
   listed.reading = true;
   listed.read_batch = applied_batch;
 }

@@ -32,6 +32,8 @@ class JobList {
   void Remove(Ticket ticket);
   Ticket last_ticket() const { return last_ticket_; }
   const Listed* Find(Ticket ticket) const;
+  bool HasAnyUpTo(Ticket ticket) const { return !jobs_.empty() && jobs_.begin()->first <= ticket; }
+  bool any_reading() const;
 
   // The oldest job that has yet to read the index, or null.
   const std::pair<const Ticket, Listed>* Next() const;

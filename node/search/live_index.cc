@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "glog/logging.h"
 #include "node/search/index_growth.h"
 
 namespace skein::node {
@@ -46,6 +47,7 @@ void LiveIndex::Extend(const DefinitionPtr& definition) {
   const storage::MutexLock lock(&mutex_);
   IndexChange change = definition;
   queue_.Push(definition, {&change, 1});
+  last_outdated_ = jobs_.last_ticket();
   backfill_.RequireFields(definition->fields.size());
   jobs_.RestartAll();
   Settle();
@@ -55,6 +57,7 @@ void LiveIndex::EraseShard(uint32_t shard, std::shared_ptr<const search::SlotMas
   const storage::MutexLock lock(&mutex_);
   IndexChange change = ErasedSlots{std::move(slots)};
   queue_.Push(nullptr, {&change, 1});
+  last_outdated_ = jobs_.last_ticket();
   backfill_.Invalidate(shard);
   restore_.awaited = true;
   ++restore_.attempt;
@@ -65,6 +68,7 @@ void LiveIndex::EraseShard(uint32_t shard, std::shared_ptr<const search::SlotMas
 void LiveIndex::Close() {
   const storage::MutexLock lock(&mutex_);
   closed_ = true;
+  last_outdated_ = jobs_.last_ticket();
   phase_ = {.needs_maintenance = true};  // The next write frees the content, which would take a loop too long.
   jobs_.RestartAll();
   Settle();
@@ -96,6 +100,7 @@ bool LiveIndex::NeedsBackfill(uint32_t shard) const {
 // ---- Scheduling
 
 void LiveIndex::Settle() {
+  DCHECK(!jobs_.HasAnyUpTo(last_outdated_)) << "query rule 5: a job outlives the index that it was submitted to";
   PublishLoad();
   if (!task_offered_ && NextTask() != Task::kNone) {
     task_offered_ = true;
@@ -355,10 +360,12 @@ void LiveIndex::ReadNow(absl::FunctionRef<void(const search::Index&)> read) {
     } else {
       jobs_.RestartUnstarted();
       jobs_.InterruptIf(SearchJob::Interruption::kRestart, [](const auto& listed) { return listed.reading; });
+      DCHECK(jobs_.Next() == nullptr && !jobs_.any_reading()) << "query rule 7: a job keeps a transaction waiting";
       if (NextTask() == Task::kNone) task_ended_.Wait(&mutex_);
     }
   }
   BeginReading();
+  DCHECK_EQ(queue_.last_applied(), queue_.last_pushed()) << "query rule 6: a loop reads before its changes are applied";
   RunUnlocked([&] { read(writer_.index()); });
   --readers_;
   Settle();
@@ -368,6 +375,11 @@ void LiveIndex::RestartUnstartedJobs() {
   const storage::MutexLock lock(&mutex_);
   jobs_.RestartUnstarted();
   Settle();
+}
+
+bool LiveIndex::HasUnstartedJobs() const {
+  const storage::MutexLock lock(&mutex_);
+  return jobs_.Next() != nullptr;
 }
 
 BeforeImage LiveIndex::FindImage(Ticket ticket, std::string_view key) const {

@@ -67,6 +67,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   void ReadNow(absl::FunctionRef<void(const search::Index&)> read);
   // Call it before pushing a part of a record. The jobs cannot start again until the record has ended.
   void RestartUnstartedJobs();
+  bool HasUnstartedJobs() const;
   // Passes a job whose next step is kCompute back to the workers.
   void Continue(Ticket ticket, SearchJobPtr job);
   // Returns the value that a document had when the job read the index, or null if that is its current value.
@@ -119,6 +120,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   storage::CondVar task_ended_;
   ChangeQueue queue_ ABSL_GUARDED_BY(mutex_);
   JobList jobs_ ABSL_GUARDED_BY(mutex_);
+  Ticket last_outdated_ ABSL_GUARDED_BY(mutex_) = 0;  // the last job before an Extend, EraseShard or Close
   BeforeImages images_ ABSL_GUARDED_BY(mutex_);
   BackfillState backfill_ ABSL_GUARDED_BY(mutex_);
   RestoreState restore_ ABSL_GUARDED_BY(mutex_);

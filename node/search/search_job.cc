@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "glog/logging.h"
 #include "node/api/allocation_check.h"
 #include "node/api/refusals.h"
 #include "node/search/reply_sink.h"
@@ -46,6 +47,8 @@ search::aggregate::Content SearchJob::LoadMatch(const search::aggregate::Content
                                                 const storage::Entry* entry, search::QueryMemory& memory) {
   std::optional<search::aggregate::Content> content = LoadContent(request, entry, memory);
   if (content.has_value()) return *std::move(content);
+  // An interrupted job has lost the earlier values, and its result is discarded.
+  DCHECK(failed() || interruption() != Interruption::kNone) << "query rule 3: a job does not find what it has matched";
   budget_.Fail(absl::InternalError("ERR The index lists a document that does not exist, which is a bug"));
   return {};
 }

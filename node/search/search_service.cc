@@ -138,6 +138,10 @@ void SearchService::CatchUp(const Config& config) {
   }
 }
 
+bool SearchService::HasUnpushedChanges() const {
+  return std::ranges::any_of(updaters_, &IndexUpdater::has_unpushed_changes);
+}
+
 void SearchService::Tick() {
   constexpr uint64_t kUsualChangeBytes = 1 << 20;
   const auto now = SearchClock::now();

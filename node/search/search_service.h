@@ -64,6 +64,8 @@ class SearchService final : public ShardIndexes {
   // The caller holds the locks of all storage shards. Pushes the changes of the running transaction or script, and does
   // the backfills of a small database at once.
   void CatchUp(const Config& config);
+  // The caller holds the same locks.
+  bool HasUnpushedChanges() const;
   // The part of maxmemory that a backfill may still take.
   uint64_t FreeBytes(const Config& config) const;
   // One loop calls this periodically.

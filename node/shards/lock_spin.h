@@ -6,8 +6,10 @@
 #include <cstdint>
 #include <thread>
 
+#include "glog/logging.h"
 #include "node/runtime/event_loop.h"
 #include "node/shards/shard_set.h"
+#include "storage/base/latch.h"
 #include "storage/base/lock_probe.h"
 #include "storage/base/spin_pause.h"
 
@@ -22,6 +24,7 @@ class LockSpin {
         per_command_(loop->rate().Cycles(kNanosPerCommand)),
         yield_at_(ReadCycles() + loop->rate().Cycles(kSpinNanos)),
         ask_at_(yield_at_ - loop->rate().Cycles(kSpinNanos - kAskNanos) + per_command_ * batch_size) {
+    DCHECK_EQ(storage::Latch::held_by_thread(), 0) << "slot lock rule 4: the holder of a latch waits for a lock";
     storage::NoteLockStep(storage::LockStep::kWait);
   }
 

@@ -223,6 +223,7 @@ storage::Lsn ShardHost::AppendStaged(storage::StagedLog* staged, std::span<const
   storage::Lsn end = 0;
   {
     const storage::LatchLock lock(&log_latch_);
+    DCHECK_GT(storage::Latch::held_by_thread(), 0) << "slot lock rule 3: records are appended without the latch";
     staged->MoveTo(record_log_);
     record_log_->Publish();
     end_.store(end = record_log_->end(), std::memory_order_release);
@@ -244,6 +245,10 @@ void ShardHost::MergeLanes() {
   });
   lock_.ForgetSharers();
   if (!loading()) keyspace_.used_databases();
+}
+
+bool ShardHost::AreLanesMerged() const {
+  return std::ranges::all_of(lanes_, [](const auto& lane) { return !lane || lane->use() == ShardLane::Use::kMerged; });
 }
 
 void ShardHost::Housekeep() {

@@ -126,6 +126,7 @@ class ShardHost final : public storage::MutationObserver {
   }
   // The same for the deletion of any key.
   bool ObservesDeletions() const;
+  bool HasEffectListeners() const { return shard_->effect_log().has_listeners(); }
   // Appends and publishes the records, and returns their end. Later replies about `slots` wait for them.
   storage::Lsn AppendStaged(storage::StagedLog* staged, std::span<const uint16_t> slots);
   void PrefetchForAppend() const {
@@ -138,6 +139,8 @@ class ShardHost final : public storage::MutationObserver {
   // ---- With the exclusive lock
   // Adds the changes of all lanes to the shard. No loop may be sharing the lock.
   void MergeLanes();
+  // Whether no loop has used its lane since then. Only builds with DCHECKs can tell.
+  bool AreLanesMerged() const;
   // Whether anything but the log has to see the changes of keys.
   bool ObservesChanges();
   // See Shard::Housekeep.

@@ -37,6 +37,8 @@ void ShardLane::PublishMemory() {
 }
 
 void ShardLane::Merge() {
+  DCHECK(use_ != Use::kEntered) << "slot lock rule 2: the exclusive lock is taken before a sharer has left";
+  if (DCHECK_IS_ON()) use_ = Use::kMerged;
   PublishGrowth();
   published_growth_ = 0;
   logged_and_merged_bytes_ = turnover();
@@ -44,8 +46,21 @@ void ShardLane::Merge() {
   host_.state().last_command_ms = std::max(host_.state().last_command_ms, last_command_ms_);
 }
 
-// Keys that tracking clients care about are changed only under the exclusive lock.
+void ShardLane::AssertMayChange(const storage::Change& change) const {
+  // Eviction chooses its own keys, and their deletion wakes no client that waits for a value.
+  DCHECK(!host_.IsObserved(change.slot, change.key) || (!change.exists && !host_.ObservesDeletions()))
+      << "slot lock rule 1: an observed key is changed in shared mode";
+  DCHECK(!host_.HasEffectListeners()) << "slot lock rule 1: an effect listener misses a change";
+  // Tracking can begin on another loop at any moment, so only the client of this command is certain.
+  DCHECK_EQ(outbox_.author(), 0u) << "slot lock rule 1: a tracking client writes in shared mode";
+  // A read can expire fields of a hash, which no pop is waiting for.
+  DCHECK(serves_blocked_ || !change.exists || change.event == "hexpired" ||
+         !host_.blocked().MayHavePop(change.slot, change.key))
+      << "slot lock rule 5: the blocked clients are not locked for a write";
+}
+
 void ShardLane::OnChange(const storage::Change& change) {
+  if (DCHECK_IS_ON()) AssertMayChange(change);
   host_.watched().OnChange(change);
   if (serves_blocked_) [[unlikely]]
     host_.blocked().OnChange(change);

@@ -7,6 +7,7 @@
 #include <span>
 #include <string_view>
 
+#include "glog/logging.h"
 #include "node/runtime/message_outbox.h"
 #include "storage/shard/lane.h"
 
@@ -30,7 +31,16 @@ class alignas(64) ShardLane final : private storage::MutationObserver {
   void OnEntered() {
     lane_.Refresh();
     checked_ = {};
+    if (DCHECK_IS_ON()) use_ = Use::kEntered;
   }
+  // Call it before the loop stops sharing the lock.
+  void OnLeft() {
+    if (DCHECK_IS_ON()) use_ = Use::kLeft;
+  }
+  // Only builds with DCHECKs maintain this.
+  enum class Use : uint8_t { kMerged, kEntered, kLeft };
+  Use use() const { return use_; }
+  bool WritesTo(const MessageOutbox& outbox) const { return &outbox == &outbox_; }
   void NoteCommand(int64_t mono_ms) { last_command_ms_ = mono_ms; }
 
   // Whether the loop holds the lock of the shard's blocked clients, which then see its changes.
@@ -57,6 +67,7 @@ class alignas(64) ShardLane final : private storage::MutationObserver {
   void Reclaim() { lane_.keyspace().Reclaim(); }
 
  private:
+  void AssertMayChange(const storage::Change& change) const;
   void OnChange(const storage::Change& change) override;
   void OnKeyEvent(uint32_t db, std::string_view key, std::string_view event) override;
   uint64_t turnover() { return logged_and_merged_bytes_ + lane_.keyspace().totals().allocated_bytes; }
@@ -65,6 +76,7 @@ class alignas(64) ShardLane final : private storage::MutationObserver {
   MessageOutbox& outbox_;
   Checked checked_;
   bool serves_blocked_ = false;
+  Use use_ = Use::kMerged;
   int64_t last_command_ms_ = 0;
   storage::Lsn end_ = 0;
   int64_t published_growth_ = 0;

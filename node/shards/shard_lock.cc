@@ -2,8 +2,12 @@
 
 namespace skein::node {
 
+inline bool ShardLock::IsClosedTo(uint32_t loop) const {
+  return closed_.load() && next_.load() != loop && stragglers_.load() == 0;
+}
+
 bool ShardLock::TryShare(uint32_t loop, LoopSet* wake) {
-  if (holder() != kNobody || (closed_.load() && next_.load() != loop && stragglers_.load() == 0)) return false;
+  if (holder() != kNobody || IsClosedTo(loop)) return false;
   sharers_[loop].inside.store(true);
   // The bit is read after the holder, because an earlier holder may clear it until it unlocks.
   for (std::atomic<uint64_t>& joined = joined_[loop / 64]; holder() == kNobody; joined.fetch_or(LoopBit(loop))) {
@@ -14,9 +18,12 @@ bool ShardLock::TryShare(uint32_t loop, LoopSet* wake) {
 }
 
 LoopSet ShardLock::Unshare(uint32_t loop) {
+  // The mark is read twice, because a loop in AwaitSharer may remove it meanwhile.
+  DCHECK(!IsStraggler(loop) || !IsClosedTo(kNobody) || !IsStraggler(loop))
+      << "slot lock rule 8: a reservation keeps sharers out before a slow one has left";
   Sharer& sharer = sharers_[loop];
   sharer.inside.store(false);
-  if ((stragglers_.load() & LoopBit(loop)) != 0) stragglers_.fetch_and(~LoopBit(loop));
+  if (IsStraggler(loop)) stragglers_.fetch_and(~LoopBit(loop));
   return sharer.waiters.load() == 0 ? 0 : sharer.waiters.exchange(0);
 }
 

@@ -113,6 +113,9 @@ class ABSL_LOCKABLE alignas(64) ShardLock {
     std::atomic<const char*> busy{nullptr};
   };
 
+  // Whether a reservation keeps this loop from sharing the lock.
+  bool IsClosedTo(uint32_t loop) const;
+  bool IsStraggler(uint32_t loop) const { return (stragglers_.load() & LoopBit(loop)) != 0; }
   bool HasSlowSharer() const;
   void PublishFirstReservation() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 

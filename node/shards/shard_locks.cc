@@ -45,6 +45,7 @@ ShardLocks::ShardLocks(EventLoop* loop, ShardSet* shards, MessageOutbox* outbox)
     const ShardHost& host = shards_->at(0);
     return Holds(host) && host.log() != nullptr ? host.log()->end() : host.end();
   });
+  outbox->set_has_staged([this] { return shared_.has_staged(); });
   Reset();
 }
 
@@ -82,6 +83,7 @@ bool ShardLocks::Complete(ShardHost& host) {
   }
   storage::NoteLockStep(storage::LockStep::kLockShard, &host.lock());
   if (was_shared) host.MergeLanes();
+  DCHECK(host.AreLanesMerged()) << "slot lock rule 2: the exclusive lock is used before the lanes are merged";
   marks_[host.index].held = true;
   host.lock().set_batch_size(batch_size_);
   if (waiting()) [[unlikely]]
@@ -311,7 +313,12 @@ void ShardLocks::Unlock(ShardHost& host) {
 }
 
 void ShardLocks::ReleaseAll(const ShardHost* kept) {
-  if (shared_.active()) return shared_.Leave(contended() ? nullptr : kept);
+  if (shared_.active()) {
+    const bool asked = DCHECK_IS_ON() && contended();
+    shared_.Leave(contended() ? nullptr : kept);
+    DCHECK(!asked || !shared_.active()) << "slot lock rule 7: a sharer that was asked to leave keeps a storage shard";
+    return;
+  }
   if (!outbox_->empty()) outbox_->Commit();
   std::erase_if(held_, [&](ShardHost* host) {
     if (host != kept) Release(*host);

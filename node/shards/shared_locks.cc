@@ -38,6 +38,7 @@ ShardLane* SharedLocks::Share(ShardHost& host, bool* refused) {
   storage::NoteLockStep(storage::LockStep::kShare, &lock);
   NoteSuccess(lock, LockWaits::kShared);
   ShardLane* const lane = entered_.emplace_back(&host.LaneOf(loop_.index(), &slots_, &outbox_));
+  DCHECK(lane->WritesTo(outbox_)) << "slot lock rule 2: a loop enters the lane of another";
   lane->OnEntered();
   return lanes_[host.index] = lane;
 }
@@ -64,9 +65,9 @@ bool SharedLocks::LockSlots(ShardHost& host, std::span<uint16_t> slots) {
     ReleaseSlots();
     ++loop_.stats().slot_spins;
     std::ranges::sort(slots);
-    if (!std::ranges::all_of(slots,
-                             [&](uint16_t slot) { return slots_.TryLock(slot) || SpinForSlot(host.lock(), slot); })) {
-      slots_.Release();
+    const auto lock = [&](uint16_t slot) { return slots_.TryLock(slot) || SpinForSlot(host.lock(), slot, slots); };
+    if (!std::ranges::all_of(slots, lock)) {
+      UnlockSlots();
       ++loop_.stats().slot_waits;
       locks_.NoteFailure(host, first);
       return false;
@@ -77,7 +78,11 @@ bool SharedLocks::LockSlots(ShardHost& host, std::span<uint16_t> slots) {
   return true;
 }
 
-bool SharedLocks::SpinForSlot(ShardLock& lock, uint16_t slot) {
+bool SharedLocks::SpinForSlot(ShardLock& lock, uint16_t slot, std::span<const uint16_t> slots) {
+  DCHECK(std::ranges::all_of(slots_.all(), [slots](uint16_t held) { return std::ranges::count(slots, held) != 0; }))
+      << "slot lock rule 4: a loop waits while it holds the slot of an earlier command";
+  DCHECK(std::ranges::all_of(slots_.all(), [slot](uint16_t held) { return held < slot; }))
+      << "slot lock rule 4: slots are not locked in ascending order";
   constexpr uint32_t kNobody = storage::SlotLocks::kNobody;
   uint32_t holder = shards_.slot_locks().holder(slot), last_holder = holder;
   if (holder == kNobody || !lock.IsSlow(holder)) {
@@ -97,6 +102,7 @@ bool SharedLocks::SpinForSlot(ShardLock& lock, uint16_t slot) {
 bool SharedLocks::LockBlockedClients(ShardHost& host) {
   // Serving a client takes about as long as this many commands.
   constexpr uint32_t kHoldersCommands = 8;
+  DCHECK_NE(slots_.count(), 0u) << "slot lock rule 5: the blocked clients are locked before the slots";
   if (blocked_lane_ != nullptr) return blocked_lane_ == lane(host);
   BlockedClients& clients = host.blocked();
   if (!clients.TryLock()) {
@@ -125,6 +131,12 @@ inline void SharedLocks::NoteSuccess(const ShardLock& lock, uint32_t goal) {
 
 // ---- Releasing
 
+// A request can arrive at any moment, but one that has arrived before the end of a command must stop the next command.
+void SharedLocks::AssertLeavesWhenAsked() {
+  DCHECK(!asked_to_leave_) << "slot lock rule 7: a sharer that was asked to leave runs another command";
+  asked_to_leave_ = locks_.contended();
+}
+
 void SharedLocks::Append(std::span<const uint16_t> changed_slots) {
   for (ShardLane* lane : entered_) {
     if (lane->has_staged()) lane->host().PrefetchForAppend();
@@ -144,7 +156,7 @@ void SharedLocks::ReleaseSlots() {
     blocked_lane_->set_serves_blocked(false);
     std::exchange(blocked_lane_, nullptr)->host().blocked().Unlock();
   }
-  slots_.Release();
+  UnlockSlots();
   written_slots_ = group_commands_ = 0;
   contested_ = false;
 }
@@ -163,6 +175,7 @@ void SharedLocks::Leave(const ShardHost* kept) {
       lock.set_shared_long(loop_.index(), false);
       --shards_.long_holds();
     }
+    lane->OnLeft();
     storage::NoteLockStep(storage::LockStep::kUnshare, &lock);
     if (const LoopSet waiters = lock.Unshare(loop_.index())) loop_.NotifyProgressLater(waiters);
     if (was_long) loop_.NotifyProgressLater(lock.TakeWaiters());
@@ -170,6 +183,7 @@ void SharedLocks::Leave(const ShardHost* kept) {
   entered_.clear();
   if (kept_lane != nullptr) return entered_.push_back(kept_lane);
   ++periods_;
+  if (DCHECK_IS_ON()) asked_to_leave_ = false;
 }
 
 // ---- Long scripts

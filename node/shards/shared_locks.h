@@ -13,6 +13,7 @@
 #include <span>
 #include <vector>
 
+#include "glog/logging.h"
 #include "node/runtime/event_loop.h"
 #include "node/runtime/message_outbox.h"
 #include "node/shards/shard_lane.h"
@@ -41,6 +42,8 @@ class SharedLocks {
   // Null unless the loop shares the shard's lock.
   ShardLane* lane(const ShardHost& host) const { return lanes_[host.index]; }
   storage::HeldSlots& slots() { return slots_; }
+  // Whether any records have yet to be appended to the logs.
+  bool has_staged() const { return std::ranges::any_of(entered_, &ShardLane::has_staged); }
 
   // ---- Taking. These release the loop's exclusive locks, and succeed if the lock is held already.
   // Without spinning, and without a later notification.
@@ -63,10 +66,11 @@ class SharedLocks {
   // Ends a command of a run. The records of consecutive writes are appended together, unless a command has messages.
   // The slots are kept if the `same_slot_follows`.
   void EndCommand(bool logged, bool same_slot_follows) {
+    if (DCHECK_IS_ON()) AssertLeavesWhenAsked();
     if (logged) written_slots_ = slots_.count();
     if (outbox_.empty()) [[likely]] {
       if (same_slot_follows) return;
-      if (written_slots_ == 0) return slots_.Release();
+      if (written_slots_ == 0) return UnlockSlots();
       if (written_slots_ == slots_.count() && ++group_commands_ < kGroupCommands && !contested_) return;
     }
     Append(slots_.all().first(written_slots_));
@@ -74,6 +78,11 @@ class SharedLocks {
   }
   // Appends the staged records to the logs. They count as changes of all slots that the loop holds.
   void Append() { Append(slots_.all()); }
+  // Only releases the slots, so the loop must have no staged records.
+  void UnlockSlots() {
+    DCHECK(!has_staged()) << "slot lock rule 3: slots are released before staged records are appended";
+    slots_.Release();
+  }
   // These first append the loop's records, and then commit its messages.
   void ReleaseSlots();
   void Leave(const ShardHost* kept = nullptr);
@@ -106,7 +115,9 @@ class SharedLocks {
   }
   ShardLane* Share(ShardHost& host, bool* refused = nullptr);
   void Append(std::span<const uint16_t> changed_slots);
-  bool SpinForSlot(ShardLock& lock, uint16_t slot);
+  // `slot` is one of the command's `slots`.
+  bool SpinForSlot(ShardLock& lock, uint16_t slot, std::span<const uint16_t> slots);
+  void AssertLeavesWhenAsked();
   void NoteSuccess(const ShardLock& lock, uint32_t goal);
 
   ShardLocks& locks_;
@@ -121,6 +132,7 @@ class SharedLocks {
   size_t written_slots_ = 0;           // So many of the held slots belong to staged records.
   uint32_t group_commands_ = 0;        // since the first of those records
   bool contested_ = false;             // The loop had to wait for a slot, which others will probably want again soon.
+  bool asked_to_leave_ = false;        // before the end of a command; only for assertions
   uint64_t periods_ = 0;
 };
 

@@ -1,4 +1,4 @@
-"""Builds the simulator with every mutation of mutation_table.py, and switches them on one at a time."""
+"""Builds the simulator and the node with every mutation of mutation_table.py, and switches them on one at a time."""
 
 import os
 import pathlib
@@ -7,15 +7,19 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 
 import terminal
-from test_runner import checkout
+from test_runner import checkout, mutation_workloads
 from test_runner.mutation_table import MUTATIONS
 from toolchain import bazel, toolchains
 
 FIRST_SEED, KINDS = 4_000_000_000, 8  # see tests/sim/quorum_runs.h
 SEEDS_PER_MUTATION = 100
 SEED_SECONDS = 900
+WORKLOAD_SECONDS = 120  # how long a mutation of the node may take to trigger its assertion
+RUNS_PER_MUTATION = 10  # Another assertion may stop the node first.
+UNMUTATED_SECONDS = 5  # the shortest run of a workload without a mutation
 
 
 def _variable(name: str) -> str:
@@ -26,11 +30,11 @@ def mutated_sources(root: pathlib.Path) -> dict[pathlib.Path, str]:
     """The new text of each file that has mutations. Raises RuntimeError if one no longer applies."""
     sources: dict[pathlib.Path, str] = {}
     for name, mutation in MUTATIONS.items():
-        path = root / "bus" / mutation.file
+        path = root / mutation.file
         text = sources.get(path) or "#include <cstdlib>\n" + path.read_text("utf-8")
         quoted = mutation.after + mutation.original
         if text.count(quoted) != 1:
-            raise RuntimeError("update %s in ops/test_runner/mutation_table.py: bus/%s contains %r %d times, not once"
+            raise RuntimeError("update %s in ops/test_runner/mutation_table.py: %s contains %r %d times, not once"
                                % (name, mutation.file, quoted, text.count(quoted)))
         guard = '[] { static const bool on = std::getenv("%s") != nullptr; return on; }()' % _variable(name)
         sources[path] = text.replace(
@@ -38,8 +42,9 @@ def mutated_sources(root: pathlib.Path) -> dict[pathlib.Path, str]:
     return sources
 
 
-def _build(folder: pathlib.Path) -> pathlib.Path:
-    source, simulator = folder / "source", folder / "sim"
+def _build(folder: pathlib.Path) -> None:
+    """Leaves `sim` and `skein-node` in the folder."""
+    source = folder / "source"
     checkout.copy(bazel.ROOT, source)
     if (bazel.ROOT / "user.bazelrc").exists():
         shutil.copy(bazel.ROOT / "user.bazelrc", source)
@@ -48,12 +53,12 @@ def _build(folder: pathlib.Path) -> pathlib.Path:
     client = [*toolchains.default(bazel.ROOT).bazel, "--output_base=%s" % (folder / "output")]
     try:
         if bazel.run_client([*client, "build", *bazel.progress_options(), *bazel.sanitizer_options("dev"),
-                             "--keep_going", "//tests/sim:sim"], source) != 0:
+                             "--keep_going", "//tests/sim:sim", "//node:skein-node"], source) != 0:
             raise RuntimeError("the build failed")
-        shutil.copy(source / "bazel-bin" / "tests" / "sim" / "sim", simulator)
+        for program in ("tests/sim/sim", "node/skein-node"):
+            shutil.copy(source / "bazel-bin" / program, folder)
     finally:
         bazel.run_client([*client, "clean", "--expunge"], source)  # This also stops the server.
-    return simulator
 
 
 def _simulate(simulator: pathlib.Path, seed: int, name: str = "") -> subprocess.CompletedProcess[str]:
@@ -73,10 +78,11 @@ def _find_seed(simulator: pathlib.Path, name: str) -> int | None:
     return None
 
 
-def check(simulator: pathlib.Path) -> bazel.Counts:
-    counts = bazel.Counts()
+def check_simulator(simulator: pathlib.Path, counts: bazel.Counts) -> None:
     seeds = set()
     for name, mutation in MUTATIONS.items():
+        if mutation.workload:
+            continue
         seed = _find_seed(simulator, name)
         terminal.say("  %-24s %s" % (name, "seed %d" % seed if seed else terminal.paint("FAILED", "red")))
         if seed:
@@ -89,9 +95,53 @@ def check(simulator: pathlib.Path) -> bazel.Counts:
             counts.passed += 1
         else:
             counts.fail("mutations: `tests/sim/run --seed %d` fails without a mutation" % seed)
-    return counts
+
+
+def _load(node: pathlib.Path, workload: str, seconds: float, name: str = "") -> mutation_workloads.Outcome:
+    with tempfile.TemporaryDirectory(dir=node.parent) as folder:
+        return mutation_workloads.run(node, pathlib.Path(folder), mutation_workloads.WORKLOADS[workload],
+                                      {_variable(name): "1"} if name else {}, seconds)
+
+
+def _trigger(node: pathlib.Path, name: str) -> float | None:
+    """How long the run took that triggered the mutation's assertion. Other failures do not count."""
+    mutation = MUTATIONS[name]
+    end = time.monotonic() + WORKLOAD_SECONDS
+    for _ in range(RUNS_PER_MUTATION):
+        outcome = _load(node, mutation.workload, end - time.monotonic(), name)
+        if outcome.exit_code == -signal.SIGABRT and mutation.assertion in outcome.log:
+            return outcome.seconds
+        if time.monotonic() >= end:
+            break
+    return None
+
+
+def check_node(node: pathlib.Path, counts: bazel.Counts) -> None:
+    longest: dict[str, float] = {}
+    for name, mutation in MUTATIONS.items():
+        if not mutation.workload:
+            continue
+        seconds = _trigger(node, name)
+        terminal.say("  %-24s %s" % (name, terminal.paint("FAILED", "red") if seconds is None else
+                                     "%s, %.1f s" % (mutation.workload, seconds)))
+        longest[mutation.workload] = max(longest.get(mutation.workload, UNMUTATED_SECONDS), 2 * (seconds or 0))
+        if seconds is None:
+            counts.fail("mutations %s: the node does not abort with %r" % (name, mutation.assertion))
+        else:
+            counts.passed += 1
+    for workload, seconds in longest.items():
+        outcome = _load(node, workload, seconds)
+        if outcome.exit_code is None and outcome.served:
+            counts.passed += 1
+        else:
+            counts.fail("mutations: the workload %s fails without a mutation:\n%s" % (workload, outcome.log[-3000:]))
 
 
 def run() -> bazel.Counts:
-    with tempfile.TemporaryDirectory(prefix="skein-mutations-") as folder:
-        return check(_build(pathlib.Path(folder)))
+    counts = bazel.Counts()
+    with tempfile.TemporaryDirectory(prefix="skein-mutations-") as name:
+        folder = pathlib.Path(name)
+        _build(folder)
+        check_simulator(folder / "sim", counts)
+        check_node(folder / "skein-node", counts)
+    return counts

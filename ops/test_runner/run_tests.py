@@ -67,7 +67,7 @@ STAGES = DEFAULT_STAGES | {
     "core-tsan": Stage("core system tests on the TSan node", lambda _: system_tests.sanitized_core("tsan")),
     "fuzz": Stage("live fuzzing", lambda options: fuzzers.fuzz(options.fuzz_seconds)),
     "model": Stage("Spin model of write-commit quorum", lambda _: spin_model.run(), "all"),
-    "mutations": Stage("assertions of write-commit quorum against broken rules", lambda _: mutations.run()),
+    "mutations": Stage("assertions against broken rules", lambda _: mutations.run()),
     "e2e": folder_stage("end-to-end tests", "tests/e2e"),
     "apps": folder_stage("applications built on Redis", "tests/apps"),
     "crash": folder_stage("crash matrix", "tests/crash"),

@@ -6,6 +6,7 @@
 #include <atomic>
 
 #include "absl/base/thread_annotations.h"
+#include "glog/logging.h"
 #include "storage/base/lock_probe.h"
 
 namespace skein::storage {
@@ -16,14 +17,20 @@ class ABSL_LOCKABLE Latch {
     if (locked_.exchange(true, std::memory_order_acquire)) [[unlikely]]
       Wait();
     NoteLockStep(LockStep::kLockLatch, this);
+    if (DCHECK_IS_ON()) ++held_by_thread_;
   }
   void Unlock() ABSL_UNLOCK_FUNCTION() {
+    if (DCHECK_IS_ON()) --held_by_thread_;
     NoteLockStep(LockStep::kUnlockLatch, this);
     locked_.store(false, std::memory_order_release);
   }
+  // How many latches the calling thread holds. Only builds with DCHECKs count them.
+  static int held_by_thread() { return held_by_thread_; }
 
  private:
   void Wait();
+
+  static inline constinit thread_local int held_by_thread_ = 0;
 
   std::atomic<bool> locked_{false};
 };

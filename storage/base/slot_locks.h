@@ -59,8 +59,9 @@ class HeldSlots {
     uint64_t made = 0, missed = 0;
     bool repeated = false;  // Two misses in a row were for the same slot.
   };
-  // Describes the calls of Claim since the last call of this function.
-  Claims TakeClaims() { return std::exchange(claims_, {}); }
+  // Describes the calls of Claim since the last ResetClaims.
+  const Claims& claims() const { return claims_; }
+  void ResetClaims() { claims_ = {}; }
   // Releases all but the first `kept` slots.
   void Release(size_t kept = 0) {
     for (; held_.size() > kept; held_.pop_back()) {

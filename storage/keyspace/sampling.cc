@@ -3,6 +3,7 @@
 #include <span>
 
 #include "absl/container/inlined_vector.h"
+#include "glog/logging.h"
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/database.h"
 
@@ -75,7 +76,10 @@ void Database::Sample(uint64_t r, size_t count, bool expiring, absl::FunctionRef
     SampleBuckets(&r, buckets, expiring, [&](const Entry* entry) {
       if (shown + found.size() < count) PrefetchToRead(found.emplace_back(entry));
     });
-    for (const Entry* entry : found) fn(*entry);
+    for (const Entry* entry : found) {
+      DCHECK(MayUse(KeySlot(entry->key()))) << "slot lock rule 6: a key is sampled without its slot";
+      fn(*entry);
+    }
     shown += found.size();
     visited += buckets;
   }

@@ -23,6 +23,7 @@ Evicted Eviction::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64_t l
     gone.more = next.has_value() || spared;
     gone.spared = spared;
     if (!next.has_value()) break;
+    DCHECK(!Evictor::MissedManyKeys()) << "slot lock rule 6: a key is evicted although much of the sample was locked";
     ++gone.keys;
     // A key whose time has passed counts as expired instead.
     if (DeleteKey(context_, expiration_, next->db, next->key, "evicted")) ++evicted_keys_;

@@ -24,12 +24,15 @@ uint64_t EvictionScore(const Entry& entry, const EvictionRule& rule, const Acces
   }
 }
 
-// A slot that is met twice probably has many keys.
-bool MissedManyKeys(const HeldSlots::Claims& claims) {
+}  // namespace
+
+bool Evictor::MissedManyKeys() {
+  const HeldSlots* const slots = KeyspaceLane::current_slots();
+  if (slots == nullptr) return false;
+  const HeldSlots::Claims& claims = slots->claims();
+  // A slot that is met twice probably has many keys.
   return claims.repeated || (claims.missed > 2 && claims.missed * 4 >= claims.made);
 }
-
-}  // namespace
 
 uint64_t Evictor::Random() {
   random_state_ = random_state_ * 6364136223846793005u + 1442695040888963407u;
@@ -76,11 +79,11 @@ Evictor::Choice Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule
                               UnixMillis now, uint64_t floor, Exempt exempt) {
   HeldSlots* const slots = KeyspaceLane::current_slots();
   if (slots == nullptr) return Choose(keyspace, rule, access, now, floor, exempt);
-  slots->TakeClaims();
+  slots->ResetClaims();
   const Choice choice = Choose(keyspace, rule, access, now, floor, exempt);
   // Sampling follows the counts of the last merge, so it finds little if most keys have since moved to other slots.
   const bool outdated = !sample_.empty() && sample_.size() * 4 < size_t{rule.samples} * kBatch;
-  if (!outdated && !MissedManyKeys(slots->TakeClaims())) return choice;
+  if (!outdated && !MissedManyKeys()) return choice;
   sample_.clear();
   sampled_for_ = 0;
   return {};

@@ -38,6 +38,8 @@ class Evictor {
   // the keys, because the best candidates may all be there.
   Choice Next(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
               uint64_t floor, Exempt exempt);
+  // Whether other threads held the slots of a large part of the keys that this thread's last Next tried to sample.
+  static bool MissedManyKeys();
   // Summarizes the last sample of keys.
   const EvictionSurvey& survey();
   // Lanes need different seeds, or they would all sample the same keys.

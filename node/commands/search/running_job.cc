@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "glog/logging.h"
 #include "node/api/loop.h"
 #include "node/api/refusals.h"
 #include "node/api/session.h"
@@ -18,6 +19,19 @@
 namespace skein::node {
 namespace {
 
+bool HoldsAllShards(const SearchCall& context) {
+  return std::ranges::all_of(context.service.shards().hosts(),
+                             [&](ShardHost* host) { return host->lock().holder() == context.call.loop->index(); });
+}
+
+// Whether the state of a storage shard forbids reads. Admission then refuses the command, so only assertions ask.
+bool RefusesReads(const SearchCall& context) {
+  return std::ranges::any_of(context.service.shards().hosts(), [](ShardHost* host) {
+    const RoleGuard& guard = host->state().gate.guard;
+    return guard.catching_up || guard.reshaping || host->loading();
+  });
+}
+
 class StoredDocuments final : public DocumentSource {
  public:
   // Gives the current values, without a time limit.
@@ -27,11 +41,12 @@ class StoredDocuments final : public DocumentSource {
       : shards_(shards), index_(index), ticket_(ticket), end_(SearchClock::now() + std::chrono::microseconds(100)) {}
 
   const storage::Entry* Find(std::string_view key, uint16_t slot) override {
+    DCHECK(has_time_) << "query rule 3: a job copies documents after the end of its slice";
     if (index_ != nullptr) image_ = index_->FindImage(ticket_, key);
     if (image_ != nullptr) return image_.get();
     return shards_.OfSlot(slot).shard()->keyspace().db(0).Find(storage::Key(key, slot));
   }
-  bool HasTime() override { return index_ == nullptr || ++asked_ % 4 != 0 || SearchClock::now() < end_; }
+  bool HasTime() override { return has_time_ = index_ == nullptr || ++asked_ % 4 != 0 || SearchClock::now() < end_; }
 
  private:
   const ShardSet& shards_;
@@ -39,6 +54,7 @@ class StoredDocuments final : public DocumentSource {
   const LiveIndex::Ticket ticket_ = 0;
   const SearchClock::time_point end_;
   size_t asked_ = 0;
+  bool has_time_ = false;  // the last answer of HasTime
   BeforeImage image_;
 };
 
@@ -49,7 +65,10 @@ class RunningJob final : public SearchContinuation {
         workers_(context.service.workers()),
         index_(std::move(index)),
         ticket_(ticket),
-        job_(std::move(job)) {}
+        job_(std::move(job)) {
+    DCHECK(HoldsAllShards(context)) << "query rule 1: a job is submitted without the locks of all storage shards";
+    DCHECK(!context.immediate()) << "query rule 6: a transaction or script leaves a continuation";
+  }
   ~RunningJob() override {
     index_->Finish(ticket_);
     DiscardJob(workers_, std::move(job_));
@@ -57,6 +76,9 @@ class RunningJob final : public SearchContinuation {
 
   Progress Continue(SearchCall& context) override {
     using enum SearchJob::Interruption;
+    DCHECK(HoldsAllShards(context) && !RefusesReads(context))
+        << "query rule 4: a command runs again without the checks";
+    DCHECK(context.began == began) << "query rule 5: a command loses its original deadline";
     const bool ready = Advance(context);
     // This must follow the loading, because an interrupted job loses the earlier values of its documents.
     const SearchJob::Interruption interruption = job_->interruption();
@@ -147,6 +169,8 @@ absl::Status RunJobNow(SearchCall& context, LiveIndex& index, SearchJob& job) {
   // All clients wait meanwhile, so the request cannot extend the operator's limit.
   job.Schedule(std::min(DeadlineOfJob(context, job), DeadlineAfter(context, context.call.config->search_timeout)),
                nullptr);
+  DCHECK(job.next() != kRead || !context.service.HasUnpushedChanges())
+      << "query rule 6: a loop reads before it has pushed its changes";
   if (job.next() == kRead) index.ReadNow([&job](const search::Index& content) { job.Read(content); });
   StoredDocuments documents(context.service.shards());
   while (job.next() != kReply) job.next() == kLoad ? job.Load(documents) : job.Compute();
