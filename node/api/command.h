@@ -38,9 +38,17 @@ enum CommandFlag : uint32_t {
   kFlagNoMulti = 1u << 17,
   kFlagMovableKeys = 1u << 18,
   kFlagNoAsyncLoading = 1u << 19,
-  // Ours, not shown. Of scope kSession, but it runs with the locks of all storage shards.
+  // The remaining flags are Skein's own, and are not shown.
+  // It names no keys, but answers from those of all slots. It therefore waits and is routed as a command with keys is.
+  kFlagUsesAllSlots = 1u << 27,
+  // In a sharded cluster, any node accepts it and asks the owners of all slots. It cannot be part of a transaction
+  // there.
+  kFlagAsksOwners = 1u << 28,
+  // The import of an AOF treats it as an unknown command.
+  kFlagNoImport = 1u << 29,
+  // Of scope kSession, but it runs with the locks of all storage shards.
   kFlagLocksAll = 1u << 30,
-  // Likewise: it only uses the script cache.
+  // It only uses the script cache.
   kFlagScriptCache = 1u << 31,
 };
 
@@ -135,7 +143,6 @@ inline bool ArityOk(const CommandSpec& spec, size_t argc) {
 }
 // EVAL, FCALL and their relatives.
 inline bool RunsScript(const CommandSpec& spec) { return (spec.acl & kAclScripting) != 0 && !spec.keys.empty(); }
-inline bool IsSearchCommand(const CommandSpec& spec) { return (spec.acl & kAclSearch) != 0; }
 // A forwarded search command whose last argument starts with this byte asks only for this node's part of the answer.
 inline constexpr char kShardRequestMark = 0;
 // Positions of the keys in argv, by the key specifications. Empty if there are none. Returns false if the arguments are

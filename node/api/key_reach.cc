@@ -6,7 +6,7 @@
 namespace skein::node {
 
 bool UsesOnlyItsKeys(const CommandSpec& spec) {
-  if (spec.scope != Scope::kShard || spec.keys.empty() || RunsScript(spec) || IsSearchCommand(spec)) return false;
+  if (spec.scope != Scope::kShard || spec.keys.empty() || RunsScript(spec)) return false;
   // While a slot is being imported, RESTORE and RESTORE-ASKING check the memory of the whole node.
   if (std::string_view(spec.name).starts_with("restore")) return false;
   // The patterns of SORT name unknown keys, and the cursor of CLUSTERSCAN is not a key.

@@ -38,7 +38,7 @@ const CommandSpec* FindLoggedCommand(Args argv) {
     if (!argv.empty() && IsWord(argv[0], spec.name)) return &spec;
   }
   const CommandSpec* const spec = FindCommand(argv);
-  return spec == nullptr || IsSearchCommand(*spec) ? nullptr : spec;
+  return spec == nullptr || (spec->flags & kFlagNoImport) != 0 ? nullptr : spec;
 }
 
 // Whether a time in the arguments counts from the moment at which the command runs.

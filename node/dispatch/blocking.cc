@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "node/shards/admission.h"
+
 namespace skein::node {
 namespace {
 
@@ -173,10 +175,10 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
   // As Redis says: the first key that was written to serves it.
   Waiting waiting{.written = {&written, 1}, .after = client->awaited.after};
   // Under slot locks, the pop shares the admission of the write, but the node may have lost its lease or slot since.
-  const RefusalKind refusal =
-      locks_->shared().active() ? executor_->CheckServes(client->work(), host, &reply) : RefusalKind::kNone;
-  const ShardDone done = IsRefusal(refusal) ? ShardDone{WorkResult::kRefused, refusal}
-                                            : executor_->Run(client->work(), host, &reply, &waiting);
+  ShardDone done{WorkResult::kRan};
+  if (locks_->shared().active())
+    done = admission::Check<admission::kAtSharedPop>(*executor_, client->work(), &host, &reply);
+  if (done.how == WorkResult::kRan) done = executor_->Run(client->work(), host, &reply, &waiting);
   client->probe->EndServing(done.how == WorkResult::kRan || done.how == WorkResult::kRefused);
   if (done.how == WorkResult::kNoRoom) {
     clients.PutBack(key);

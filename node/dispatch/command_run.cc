@@ -4,9 +4,12 @@
 #include <utility>
 
 #include "node/acl/user.h"
+#include "node/shards/admission.h"
 
 namespace skein::node {
 namespace {
+
+using admission::IsClear;
 
 constexpr size_t kShortestRun = 2;
 constexpr size_t kLargestRunRequest = 8 << 10;
@@ -18,6 +21,16 @@ bool NeedsOnlyReplies(const ClientSession& s) {
          s.st.script_debug != ScriptDebug::kRunning;
 }
 
+// Slot statistics are counted command by command.
+bool AdmitsRun(Executor& executor, ShardHost& host) {
+  executor.NoteUse(host);
+  return IsClear<admission::kPerShard>({executor, &host}) && host.shared_state().slot_stats == nullptr;
+}
+
+bool AdmitsCommand(const admission::State& state, bool write) {
+  return IsClear<admission::kPerCommand>(state) && (!write || IsClear<admission::kWrite>(state));
+}
+
 }  // namespace
 
 class CommandRun::ExclusiveSteps {
@@ -25,10 +38,10 @@ class CommandRun::ExclusiveSteps {
   explicit ExclusiveSteps(CommandRun* run) : run_(*run), allowance_(&run->memory_) {}
 
   // Returns the shard for command `i`, or null if the run ends before it.
-  storage::Shard* Begin(ShardHost& host, const CommandBatch& /*batch*/, size_t /*i*/, bool write) {
-    const bool admitted =
-        run_.locks_.Holds(host) && (!write || (run_.executor_.TakesWrite(host) && allowance_.BeforeWrite(host)));
-    return admitted ? host.shard() : nullptr;
+  storage::Shard* Begin(ShardHost& host, const CommandBatch& batch, size_t i, bool write) {
+    const admission::State state{
+        .executor = run_.executor_, .host = &host, .slot = batch.commands[i].slot, .allowance = &allowance_};
+    return run_.locks_.Holds(host) && AdmitsCommand(state, write) ? host.shard() : nullptr;
   }
   // Returns whether the command has unblocked clients, which are answered before the next command.
   bool End(ShardHost& host, const Prepared& p, storage::Lsn end, bool write, LogPoint* point) {
@@ -61,7 +74,8 @@ class CommandRun::SharedSteps {
     const Prepared& p = batch.commands[i];
     if (i + kAhead < batch.size) shared_.slots().Prefetch(batch.commands[i + kAhead].slot % storage::kSlots);
     lane_ = p.info->keeps_to_keys ? shared_.TryEnter(host) : nullptr;
-    if (lane_ == nullptr || !executor_.AdmitsRun(*lane_) || (write && !executor_.TakesWrite(*lane_, p.slot)))
+    if (lane_ == nullptr || !(lane_->checked().run || (lane_->checked().run = AdmitsRun(executor_, host))) ||
+        !AdmitsCommand({.executor = executor_, .host = &host, .slot = p.slot, .lane = lane_}, write))
       return nullptr;
     const bool locked = !p.multiple_keys && !run_.locks_.waiting() && !host.IsObserved(p.slot, p.key->bytes) &&
                         shared_.slots().TryLock(p.slot) && !(write && host.blocked().MayHavePop(p.slot, p.key->bytes));
@@ -104,14 +118,16 @@ class CommandRun::SharedSteps {
 };
 
 CommandRun::Span CommandRun::Plan(const ClientSession& s, const CommandBatch& batch, size_t from) const {
-  const WriteGate& gate = home_.gate();
-  if (!NeedsOnlyReplies(s) || !gate.Open() || !gate.routing->ServesDatabase(s.st.db)) return {batch.size, batch.size};
+  if (!NeedsOnlyReplies(s) || !IsClear<admission::kPerBatch>({.executor = executor_, .db = s.st.db}))
+    return {batch.size, batch.size};
+  const WriteGate* const gate = &home_.gate();
   const User* const restricted = s.st.account->needs_no_check() ? nullptr : s.st.account.get();
-  const Routing& routing = *gate.routing;
   const uint64_t quick = loop_.rate().Cycles(kQuickNanos);
   const auto joins = [&](size_t i) {
     const Prepared& p = batch.commands[i];
-    if (p.kind != Prepared::Kind::kShard || p.key_index < 0 || !routing.Plain(p.slot)) return false;
+    if (p.kind != Prepared::Kind::kShard || p.key_index < 0) return false;
+    if (!IsClear<admission::kPerSlot>({.executor = executor_, .slot = p.slot, .db = s.st.db, .gate = gate}))
+      return false;
     const CommandInfo& info = *p.info;
     if (info.script || info.waits || p.end - p.begin > kLargestRunRequest) return false;
     if (!info.cheap && info.cycles >= quick * info.stats.calls) return false;
@@ -150,6 +166,7 @@ size_t CommandRun::ExecuteLocked(ClientSession& s, const CommandBatch& batch, si
     const bool write = (p.spec().flags & (kFlagWrite | kFlagMayReplicate)) != 0;
     call.shard = steps.Begin(host, batch, i, write);
     if (call.shard == nullptr) break;
+    DCHECK(admission::FullPathAgrees(executor_, p.Work(call.caller, batch.argv(i)), host)) << p.spec().name;
     reply = ReplyWriter(&s.out, s.st.resp, budget);
     call.spec = &p.spec();
     call.argv = batch.argv(i);
@@ -177,7 +194,9 @@ size_t CommandRun::ExecuteLocked(ClientSession& s, const CommandBatch& batch, si
 }
 
 size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end) {
-  if (s.st.account->outdated() || s.unsent_bytes() > SessionLimits::kMinOutputMark || !executor_.AdmitsRun())
+  if (s.st.account->outdated() || s.unsent_bytes() > SessionLimits::kMinOutputMark || loop_.paused() ||
+      meter_.has_monitors() || meter_.hot_keys().active() ||
+      !std::ranges::all_of(locks_.held(), [this](ShardHost* host) { return AdmitsRun(executor_, *host); }))
     return begin;
   if (s.LacksLinkLease()) [[unlikely]]
     return begin;

@@ -9,6 +9,7 @@
 #include "node/api/refusals.h"
 #include "node/config/keyspace_events.h"
 #include "node/dispatch/dispatcher.h"
+#include "node/shards/admission.h"
 #include "storage/base/copy_once.h"
 
 namespace skein::node {
@@ -28,8 +29,8 @@ std::string SubscriberError(const CommandSpec& spec) {
 }
 
 // Such a command asks the owners of all slots, so it needs no access to this node's data.
-bool SearchesCluster(const ClientSession& s, const Prepared& p, Args argv, const Config& config) {
-  return IsSearchCommand(p.spec()) && Sharded(config) &&
+bool AsksOwners(const ClientSession& s, const Prepared& p, Args argv, const Config& config) {
+  return (p.spec().flags & kFlagAsksOwners) != 0 && Sharded(config) &&
          !(s.st.forwarded && argv.back().starts_with(kShardRequestMark));
 }
 
@@ -65,7 +66,7 @@ Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
   if (Refuse(s, p, argv)) return Outcome::kDone;
   if (s.queuing() && IsQueued(p)) return transactions_.Queue(s, p, argv);
   if (p.info->word != TransactionWord::kNone) return transactions_.Execute(s, p, argv);
-  if (p.kind == Prepared::Kind::kSession || SearchesCluster(s, p, argv, parts_.loop->config()))
+  if (p.kind == Prepared::Kind::kSession || AsksOwners(s, p, argv, parts_.loop->config()))
     return ExecuteOnSession(s, p, argv);
   return p.kind == Prepared::Kind::kAllShards || p.info->script ? ExecuteUnit(s, p, argv) : ExecuteOnShard(s, p, argv);
 }
@@ -213,16 +214,17 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   s.st.asking = false;  // one command long; ASKING itself sets it again
   // Whatever else is refused, a script can be ended.
   const bool kills = (spec.flags & kFlagAllowBusy) != 0 && (spec.acl & kAclScripting) != 0;
-  const WriteGate& gate = parts_.home->gate();
   // Clients of proxy-port use the data of the primaries, so it does not matter if this node's is loading or stale.
-  const bool exempt = kills || IsSearchCommand(spec) || (s.st.proxied && p.info->locks != CommandLocks::kAll);
-  const bool writes_to_standby = gate.standby.read_only() && (spec.flags & kFlagWrite) != 0;
-  const RefusalKind refusal = (gate.guard.any() && !exempt) || writes_to_standby
-                                  ? gate.CheckGuard(spec, WriteGate::Target::kNoShard, reply.writer())
-                                  : RefusalKind::kNone;
-  if (IsRefusal(refusal)) {
-    reply.End(p.info, {}, refusal);
-    return Outcome::kDone;
+  const bool exempt =
+      kills || (spec.flags & kFlagAsksOwners) != 0 || (s.st.proxied && p.info->locks != CommandLocks::kAll);
+  if (!exempt || (parts_.home->gate().standby.read_only() && (spec.flags & kFlagWrite) != 0)) {
+    const ShardDone admitted =
+        admission::Check<admission::kAtSession>(*parts_.executor, p.Work(caller, argv), nullptr, reply.writer());
+    if (admitted.how == WorkResult::kNoRoom) return responder_.Park(s, Park::kProgress);
+    if (admitted.how == WorkResult::kRefused) {
+      reply.End(p.info, {}, admitted.refusal);
+      return Outcome::kDone;
+    }
   }
   Call call = parts_.executor->CallOf(spec, argv, reply.writer(), caller);
   call.session = &s;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/shards/admission.h"
 #include "storage/base/copy_once.h"
 
 namespace skein::node {
@@ -34,7 +35,13 @@ KeyLocks::Result KeyLocks::Lock(ShardHost& host, uint32_t db, uint32_t flags, si
   bool must_wait = false;
   ShardLane* const lane = shared_.Enter(host, &must_wait);
   if (lane == nullptr) return must_wait ? Result::kMustWait : Result::kNeedsExclusive;
-  if (write && !executor_.AdmitsWrite(*lane, keys_.front().slot, db)) return Result::kNeedsExclusive;
+  // A write is admitted before it locks its slots, because admission may evict. Only the exclusive lock can refuse it.
+  if (write) {
+    executor_.NoteUse(host);
+    const admission::State state{
+        .executor = executor_, .host = &host, .slot = keys_.front().slot, .db = db, .may_read = false, .lane = lane};
+    if (!admission::IsClear<admission::kAnyCommand | admission::kWrite>(state)) return Result::kNeedsExclusive;
+  }
   if (only_this_shard) shared_.Leave(&host);
   const Result result = LockSlots(host);
   if (result != Result::kLocked || !write || !MayServePop(host)) return result;

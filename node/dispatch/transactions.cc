@@ -10,6 +10,7 @@
 #include "node/api/unsupported_commands.h"
 #include "node/dispatch/slot_reassignment.h"
 #include "node/runtime/loops.h"
+#include "node/shards/admission.h"
 
 namespace skein::node {
 namespace {
@@ -44,15 +45,14 @@ bool Watches(const ClientSession& s) { return s.transaction != nullptr && s.tran
 }  // namespace
 
 Transactions::Transactions(EventLoop* loop, Responder* responder, ShardLocks* locks, HomeShards* home,
-                           Executor* executor, MemoryLimit* memory, CommandMeter* meter, CommitQueue* commits,
-                           Blocking* blocking, ScriptEngine* scripts, KeyLocks* keys)
+                           Executor* executor, CommandMeter* meter, CommitQueue* commits, Blocking* blocking,
+                           ScriptEngine* scripts, KeyLocks* keys)
     : loop_(loop),
       responder_(responder),
       locks_(locks),
       shards_(locks->shards()),
       home_(home),
       executor_(executor),
-      memory_(memory),
       meter_(meter),
       commits_(commits),
       blocking_(blocking),
@@ -139,11 +139,11 @@ Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
     return responder_->ParkUnlessBusy(s, p, Park::kProgress, host.lock().busy());
 
   const ShardWork work{&p.spec(), &JudgedAs(0), s.caller(), argv, nullptr, slot, keys.size() > 1};
-  if (executor_->Lags(host) || host.shared_state().holds.Holds(work)) return responder_->Park(s, Park::kProgress);
   Responder::Reply reply(responder_, s, work.caller);
+  const ShardDone admitted = admission::Check<admission::kAtWatch>(*executor_, work, &host, reply.writer());
+  if (admitted.how == WorkResult::kNoRoom) return responder_->Park(s, Park::kProgress);
   s.st.asking = false;
-  const RefusalKind refusal = executor_->CheckServes(work, host, reply.writer());
-  if (!IsRefusal(refusal)) {
+  if (admitted.how == WorkResult::kRan) {
     Transaction& t = Of(s);
     if (t.watch_id == 0) {
       t.watch_id = ++watches_ * loop_->loops().count() + loop_->index();
@@ -159,7 +159,7 @@ Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
     executor_->CountLocked(1);
     reply.writer()->Ok();
   }
-  reply.End(p.info, {}, refusal);
+  reply.End(p.info, {}, admitted.refusal);
   return Outcome::kDone;
 }
 
@@ -176,7 +176,7 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
   Transaction& t = *s.transaction;
   const CommandSpec& spec = p.spec();
   const Config& config = loop_->config();
-  const WriteGate& gate = home_->gate();
+  const ShardWork work = p.Work(s.caller(), argv);
   const Args channels = ShardChannelsOf(*p.info, argv);
   // What would be refused now is, as if it were to run.
   Buffer error;
@@ -185,17 +185,14 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
     refusal.Error(busy);
   } else if ((spec.flags & kFlagNoMulti) != 0) {
     refusal.Error("ERR Command not allowed inside a transaction");
-  } else if (IsSearchCommand(spec) && Sharded(config)) {
+  } else if ((spec.flags & kFlagAsksOwners) != 0 && Sharded(config)) {
     refusal.Error(kSearchSpansShards);
   } else if (const char* const crosses = CheckQueuedSelect(home_->topology(), t.db, spec, argv)) {
     refusal.Error(crosses);
-  } else if (gate.Redirects(spec.flags, s.caller(), config, &refusal) ||
-             (p.routed && IsRefusal(gate.CheckRouting(p.slot, spec, s.caller(), config, &refusal))) ||
-             (!channels.empty() && !gate.ServesChannels(storage::KeySlot(channels[0]), s.caller(), config, &refusal)) ||
-             (!gate.Open() && IsRefusal(gate.CheckGuard(spec, WriteGate::Target::kNoShard, &refusal)))) {
+  } else if ((!channels.empty() &&
+              !home_->gate().ServesChannels(storage::KeySlot(channels[0]), work.caller, config, &refusal)) ||
+             admission::Check<admission::kAtQueue>(*executor_, work, nullptr, &refusal).how == WorkResult::kRefused) {
     // They have written the error.
-  } else if ((spec.flags & kFlagDenyOom) != 0 && memory_->Exhausted()) {
-    refusal.Error(kOutOfMemory);
   } else if (t.queued.bytes() > config.client_query_buffer_limit) {
     refusal.Error("ERR the transaction has grown past client-query-buffer-limit");
   }

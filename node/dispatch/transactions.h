@@ -25,8 +25,7 @@ namespace skein::node {
 class Transactions {
  public:
   Transactions(EventLoop* loop, Responder* responder, ShardLocks* locks, HomeShards* home, Executor* executor,
-               MemoryLimit* memory, CommandMeter* meter, CommitQueue* commits, Blocking* blocking,
-               ScriptEngine* scripts, KeyLocks* keys);
+               CommandMeter* meter, CommitQueue* commits, Blocking* blocking, ScriptEngine* scripts, KeyLocks* keys);
 
   // Executes MULTI, EXEC, DISCARD, WATCH or UNWATCH.
   Outcome Execute(ClientSession& s, Prepared& p, Args argv);
@@ -86,7 +85,6 @@ class Transactions {
   ShardSet& shards_;
   HomeShards* const home_;
   Executor* const executor_;
-  MemoryLimit* const memory_;
   CommandMeter* const meter_;
   CommitQueue* const commits_;
   Blocking* const blocking_;

@@ -103,7 +103,7 @@ CommandPolicy PolicyOfKeys(const CommandSpec& spec) {
 
 CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config) {
   if (spec.scope == Scope::kShard && spec.route == nullptr) return PolicyOfKeys(spec);
-  if (IsSearchCommand(spec)) return {Route::kLocal};
+  if ((spec.flags & kFlagAsksOwners) != 0) return {Route::kLocal};
   const std::string_view name = spec.parent != nullptr ? spec.parent : spec.name;
   const std::string_view subcommand = spec.parent != nullptr ? spec.name : "";
   // With shared state, one node makes these changes for the whole cluster.

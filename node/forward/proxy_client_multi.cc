@@ -89,7 +89,7 @@ const char* ProxyClient::CheckQueued(const Command& c) const {
 }
 
 Outcome ProxyClient::Queue(const Command& c) {
-  if (IsSearchCommand(c.spec)) return Refuse(c, kSearchSpansShards);
+  if ((c.spec.flags & kFlagAsksOwners) != 0) return Refuse(c, kSearchSpansShards);
   if (const char* const error = CheckQueued(c)) return Refuse(c, error);
   const bool write = HasEffect(c.spec) && (c.spec.scope != Scope::kSession || c.p.info->publishes);
   if (c.p.kind == Prepared::Kind::kCrossSlot) {

@@ -9,6 +9,7 @@
 #include "node/api/refusals.h"
 #include "node/runtime/loops.h"
 #include "node/scripting/source.h"
+#include "node/shards/admission.h"
 #include "node/util/words.h"
 
 namespace skein::node {
@@ -170,10 +171,7 @@ bool ScriptRun::HasAddressSpace(const CommandSpec& spec, Words command, ReplyWri
 
 bool ScriptRun::AcceptsWrites(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply) {
   const ShardWork work{&spec, &spec, call_.caller, {}, nullptr, storage::kNoSlot, false};
-  if (IsRefusal(env_.executor->CheckServes(work, host, reply))) return false;
-  if (const absl::Status room = env_.executor->MayWrite(host); absl::IsFailedPrecondition(room))
-    return Refuse(reply, TextOf(room));
-  return !host.shared_state().frozen || Refuse(reply, kFrozen);
+  return admission::Check<admission::kAtFirstWrite>(*env_.executor, work, &host, reply).how != WorkResult::kRefused;
 }
 
 bool ScriptRun::MayBeginToWrite(const CommandSpec& spec, ReplyWriter* reply) {
@@ -289,16 +287,13 @@ bool ScriptRun::Join(ShardHost& host, ReplyWriter* reply) {
                        call_.caller, {},
                        nullptr,      storage::kNoSlot,
                        false};
-  const bool held = host.shared_state().holds.Holds(work);
-  const bool waits = held || executor.Lags(host) ||
-                     (work.may_write() && (!Executor::HaveSameView(host, *executor.unit().hosts.front()) ||
-                                           absl::IsUnavailable(executor.MayWrite(host))));
-  // The checks of a script that starts with all shards can wait.
-  const bool restarts = waits && restartable();
-  if (restarts || held || host.loading()) {
+  const ShardDone admitted = restartable() ? admission::Check<admission::kAtJoin>(executor, work, &host, reply)
+                                           : admission::Check<admission::kAtForcedJoin>(executor, work, &host, reply);
+  if (admitted.how != WorkResult::kRan) {
     locks.Unlock(host);
-    if (restarts) return Restart(reply);
-    return Refuse(reply, held ? "TRYAGAIN keys that the script may use are being migrated" : kLoading);
+    if (admitted.how == WorkResult::kRefused) return false;
+    // The checks of a script that starts with all shards can wait.
+    return restartable() ? Restart(reply) : Refuse(reply, "TRYAGAIN the script cannot wait for these keys");
   }
   executor.Join(host);
   return true;

@@ -5,10 +5,10 @@
 #include <iterator>
 #include <string_view>
 
-#include "node/api/allocation_check.h"
 #include "node/api/confine.h"
 #include "node/api/database_arguments.h"
 #include "node/api/refusals.h"
+#include "node/shards/admission.h"
 #include "node/util/numbers.h"
 #include "storage/log/record_log.h"
 #include "storage/save/saver.h"
@@ -22,49 +22,11 @@ void RestoreExpiry(ShardHost& host) {
   host.shard()->expiration().set_enabled(host.shared_state().gate.expires_keys() && !host.shared_state().frozen);
 }
 
-// Under write-commit quorum, a read must be able to log the deletion of what it finds expired.
-bool AwaitsRoomForExpiry(const ShardWork& work, ShardHost& host) {
-  if (!host.shared_state().gate.routing->governs()) return false;
-  const storage::Shard& shard = host.shared_shard();
-  return !work.may_write() && shard.snapshots().overfull() &&
-         shard.ExpiringKeyCount(work.caller.db) + shard.PartlyExpiringKeyCount(work.caller.db) != 0;
-}
-
 // After the command, so that a key that it found expired stays tracked. A script's commands are tracked one by one.
 void TrackReads(const Call& call, ShardHost& host) {
   if ((call.spec->flags & kFlagReadonly) == 0 || RunsScript(*call.spec)) return;
   ForEachKey(*call.spec, call.argv,
              [&](uint32_t key, uint32_t) { host.TrackKey(call.argv[key], call.caller.client_id); });
-}
-
-bool Searches(const ShardWork& work) {
-  const auto searches = [](const QueuedCall& call) { return IsSearchCommand(*call.spec); };
-  return IsSearchCommand(*work.spec) || std::ranges::any_of(work.queued, searches);
-}
-
-// Administrative commands such as SAVE do not count, nor do transactions of those that use no keys.
-bool AnswersFromData(const ShardWork& work) {
-  const auto answers = [](const CommandSpec* spec) {
-    return spec->scope != Scope::kSession && (spec->flags & (kFlagLoading | kFlagAdmin)) == 0;
-  };
-  return work.queued.empty() ? answers(work.spec) : std::ranges::any_of(work.queued, answers, &QueuedCall::spec);
-}
-
-bool MayWriteToSeveral(const ShardWork& work, size_t hosts) {
-  const auto is_script = [](const QueuedCall& call) { return RunsScript(*call.spec); };
-  return work.may_write() && (hosts > 1 || RunsScript(*work.spec) || std::ranges::any_of(work.queued, is_script));
-}
-
-constexpr char kFlushDuringCutover[] = "TRYAGAIN Slots are being handed over to another shard";
-
-bool HasSealedSlots(ShardHost* host) { return host->shard()->migration().pinned_slots().any_sealed(); }
-
-// Checks a write that may add data, even a small one. The dispatcher has seen only single commands of a transaction.
-absl::Status CheckAddressSpaceFor(const ShardWork& work) {
-  if (!storage::IsAddressSpaceLimited()) return absl::OkStatus();
-  size_t bytes = MemoryToWrite(work.argv);
-  for (const QueuedCall& call : work.queued) bytes += MemoryToWrite(call.argv);
-  return storage::CanAllocate(bytes) ? absl::OkStatus() : absl::ResourceExhaustedError(AllocationError(bytes));
 }
 
 // Makes the open records of these storage shards survive a crash or failover together.
@@ -132,14 +94,6 @@ bool Executor::CheckLease() {
   return true;
 }
 
-// Other loops keep changing what the log's answer depends on, so it is asked only once for a batch. A snapshot is asked
-// before each write, because a small command can make it copy large values.
-bool Executor::CheckLog(ShardLane& lane) {
-  const bool has_room = lane.host().shared_shard().MayWrite().ok();
-  lane.checked().log = has_room && !lane.host().snapshot_running();
-  return has_room;
-}
-
 bool Executor::Outdated(ShardHost& host, uint16_t slot) const {
   const bus::TopologyPtr newest = node_->topology();
   const bus::Topology* const known = host.shared_state().gate.routing->topology();
@@ -168,7 +122,7 @@ absl::Status Executor::MayLog(ShardHost& host) const {
   return host.shared_shard().MayEvict();
 }
 
-Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
+[[gnu::noinline]] Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
   if (host.loading()) return {};                            // the guard refuses the command
   std::vector<std::pair<uint32_t, std::string_view>> keys;  // with their databases
   uint32_t db = work.caller.db;
@@ -195,129 +149,19 @@ Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
   return found;
 }
 
-RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
-  const CommandSpec& spec = *work.judged_as;
-  const Config& config = loop_->config();
-  const WriteGate &own = home_->gate(), &gate = host.shared_state().gate;
-  const bool write = (spec.flags & kFlagWrite) != 0;
-  if (own.starting || gate.starting) {
-    reply->Error(kLoading);
-    return RefusalKind::kOther;
+[[gnu::flatten]] inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
+  using admission::IsClear;
+  const bool write = work.may_write();
+  // KeyLocks::Lock has admitted a write under slot locks.
+  if (!write || !shared_.active()) {
+    NoteUse(host);
+    const admission::State state{*this, &host, work.slot, work.caller.db, !write, !work.queued.empty()};
+    if (work.slot == storage::kNoSlot || !IsClear<admission::kAnyCommand>(state) ||
+        (write && !IsClear<admission::kWrite>(state)))
+      return admission::Check<admission::kAtStart>(*this, work, &host, reply);
   }
-  // Function libraries are the only data that routing does not keep from a witness.
-  if (config.cluster_witness && work.slot == storage::kNoSlot && write && (spec.flags & kFlagDenyOom) != 0) {
-    reply->Error(kIsWitness);
-    return RefusalKind::kOther;
-  }
-  if (cluster_ && work.slot == storage::kNoSlot && write &&
-      !(own.routing->is_primary() && gate.routing->is_primary())) {
-    reply->Error(kReadOnly);
-    return RefusalKind::kNotPrimary;
-  }
-  // In an unsharded cluster any slot stands for all, so FLUSHALL and searches are routed like commands on keys.
-  const uint16_t slot = work.slot == storage::kNoSlot && !sharded_ && (write || Searches(work)) ? 0 : work.slot;
-  if (cluster_ && slot != storage::kNoSlot) {
-    if (const RefusalKind why = own.CheckRouting(slot, spec, work.caller, config, reply); IsRefusal(why)) return why;
-    const Verdict verdict =
-        gate.routing->Decide(slot, spec, work.caller, work.multiple_keys, config.cluster_allow_reads_when_down,
-                             [&] { return FindKeysOf(work, host); });
-    if (verdict != Verdict::kServe) return gate.Refuse(verdict, slot, work.caller, config, reply);
-    if (work.writes_undeclared && gate.routing->Moving(slot))
-      return gate.Refuse(Verdict::kTryAgain, slot, work.caller, config, reply);
-  }
-  if ((write && !HasLease()) || (work.may_write() && locks_->shards().any_held_long() && Outdated(host, work.slot))) {
-    return gate.Refuse(Verdict::kDown, work.slot, work.caller, config, reply);
-  }
-  if (!write && !host.loading() && gate.AwaitsCopy(host.shared_shard(), slot)) {
-    reply->Error(kStandbyLacksSlot);
-    return RefusalKind::kOther;
-  }
-  const bool loading = host.loading() || (gate.guard.replica && !locks_->shards().units().all_complete());
-  const auto target = loading ? WriteGate::Target::kLoadingShard : WriteGate::Target::kShard;
-  if (const RefusalKind why = own.CheckGuard(spec, target, reply); IsRefusal(why)) return why;
-  if (const RefusalKind why = gate.CheckGuard(spec, target, reply); IsRefusal(why)) return why;
-  if (!locks_->shards().lacks_copy().load() || own.is_primary() || !AnswersFromData(work)) return RefusalKind::kNone;
-  reply->Error(kLacksCopy);
-  return RefusalKind::kOther;
-}
-
-inline bool Executor::EnterShard(ShardHost& host) {
-  const ShardHost::State& state = host.shared_state();
-  if (shared_.active()) {
-    shared_.lane(host)->NoteCommand(loop_->now_mono_ms());
-  } else if (state.last_command_ms != loop_->now_mono_ms()) {
-    host.state().last_command_ms = loop_->now_mono_ms();
-  }
-  return state.gate.changes == home_->gate().changes && state.gate.Open() && !state.holds.any() && !state.frozen;
-}
-
-bool Executor::LoopAdmitsRun() const {
-  return !loop_->paused() && !meter_->has_monitors() && !meter_->hot_keys().active();
-}
-
-bool Executor::AdmitsRun() {
-  return LoopAdmitsRun() && std::ranges::all_of(locks_->held(), [this](ShardHost* host) { return AdmitsRun(*host); });
-}
-
-bool Executor::AdmitsRun(ShardHost& host) {
-  const ShardHost::State& state = host.shared_state();
-  const Routing& routing = *state.gate.routing;
-  // The last condition rules out AwaitsRoomForExpiry.
-  return EnterShard(host) && state.gate.topologies == home_->gate().topologies && state.slot_stats == nullptr &&
-         !(routing.governs() && host.snapshot_running());
-}
-
-bool Executor::IsPlain(ShardHost& host, uint16_t slot, uint32_t db) {
-  return EnterShard(host) && slot != storage::kNoSlot && home_->gate().Open(slot) &&
-         home_->routing().ServesDatabase(db) && host.shared_state().gate.routing->Plain(slot);
-}
-
-inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
-  if (shared_.active() && work.may_write()) return {WorkResult::kRan};  // see AdmitsWrite
-  // What the checks would find of nearly every command.
-  const bool usual = IsPlain(host, work.slot, work.caller.db) && !AwaitsRoomForExpiry(work, host) &&
-                     (!work.may_write() || (memory_->HasSpareRoom(host) && TakesWrite(host) &&
-                                            (work.queued.empty() || !storage::IsAddressSpaceLimited())));
-  return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
-}
-
-ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
-  if (Lags(host) || host.shared_state().holds.Holds(work) || AwaitsRoomForExpiry(work, host))
-    return {WorkResult::kNoRoom};
-  // A read could not be confirmed once the successor is elected.
-  if (host.shared_state().frozen && host.shared_state().gate.routing->governs() &&
-      (work.slot != storage::kNoSlot || Searches(work))) {
-    return {WorkResult::kNoRoom};
-  }
-  if (home_->gate().Redirects(work.all_flags(), work.caller, loop_->config(), reply))
-    return {WorkResult::kRefused, RefusalKind::kOther};
-  const uint32_t flags = work.judged_as->flags;
-  absl::Status room;
-  if (work.may_write()) room = MayLog(host);
-  // FLUSHALL and its like append little, so only a freeze holds them up.
-  if (absl::IsUnavailable(room) && work.spec->scope == Scope::kAllShards && !host.shared_state().frozen)
-    room = absl::OkStatus();
-  if (absl::IsUnavailable(room)) return {WorkResult::kNoRoom};
-  ShardIndexes& indexes = locks_->shards().indexes();
-  if (room.ok() && work.may_write() && indexes.any_overloaded() && indexes.HoldsWrite(work))
-    return {WorkResult::kNoRoom};
-  if (room.ok() && work.may_write() && memory_->HoldsWrite(work, host)) return {WorkResult::kNoRoom};
-  // A script that may turn out to write is refused when it does.
-  if ((flags & kFlagWrite) == 0) room = absl::OkStatus();
-  if (room.ok() && (flags & kFlagDenyOom) != 0 && !memory_->HasRoom(host)) {
-    room = absl::ResourceExhaustedError(kOutOfMemory);
-  }
-  if (room.ok() && (flags & kFlagDenyOom) != 0) room = CheckAddressSpaceFor(work);
-  if (room.ok() && (flags & kFlagDenyOom) != 0) room = indexes.CheckAddressSpaceFor(work);
-  if (const RefusalKind why = CheckServes(work, host, reply); IsRefusal(why)) {
-    // ASK waits until the key's deletion is committed, or a crash could bring it back over the client's next write.
-    return {WorkResult::kRefused, why,
-            why == RefusalKind::kAsk ? PointOf(host, work.slot, 0, /*write=*/false) : LogPoint()};
-  }
-  if (room.ok()) return {WorkResult::kRan};
-  ++loop_->stats().writes_refused;
-  reply->Error(TextOf(room));
-  return {WorkResult::kRefused, RefusalKind::kOther};
+  DCHECK(admission::FullPathAgrees(*this, work, host)) << work.spec->name;
+  return {WorkResult::kRan};
 }
 
 // ---- Single commands
@@ -372,28 +216,19 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
 
 ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const> hosts, ReplyWriter* reply) {
   DCHECK(unit_.hosts.empty());
-  if (saver_ != nullptr && saver_->unit_gate().closed() && !shared_.active() && MayWriteToSeveral(work, hosts.size()))
-      [[unlikely]]
-    return {WorkResult::kNoRoom};
-  // A script is routed key by key, so a change of the topology must have reached all its shards or none.
-  const auto agrees = [&](const ShardHost* host) { return HaveSameView(*host, *hosts.front()); };
-  if (hosts.size() == locks_->shards().count() && work.may_write() && !std::ranges::all_of(hosts, agrees))
-    return {WorkResult::kNoRoom};
+  ShardDone done = admission::Check<admission::kBeforeUnit>(*this, work, nullptr, reply, hosts);
   ShardHost* const keyed = work.slot != storage::kNoSlot ? &locks_->shards().OfSlot(work.slot) : nullptr;
   // A redirection comes before any other refusal.
-  ShardDone done = keyed != nullptr ? Admit(work, *keyed, reply) : ShardDone{WorkResult::kRan};
+  if (done.how == WorkResult::kRan && keyed != nullptr) done = Admit(work, *keyed, reply);
   for (size_t i = 0; i < hosts.size() && done.how == WorkResult::kRan; ++i) {
     if (hosts[i] == keyed) continue;
     ShardWork keyless = work;
     keyless.slot = storage::kNoSlot;
     done = Admit(keyless, *hosts[i], reply);
   }
+  if (done.how == WorkResult::kRan)
+    done = admission::Check<admission::kAfterShardsOfUnit>(*this, work, nullptr, reply, hosts);
   if (done.how != WorkResult::kRan) return done;
-  const auto flushes = [](const QueuedCall& call) { return ChangesAllSlots(*call.spec); };
-  if (std::ranges::any_of(work.queued, flushes) && std::ranges::any_of(hosts, HasSealedSlots)) {
-    reply->Error(kFlushDuringCutover);
-    return {WorkResult::kRefused, RefusalKind::kReroute};
-  }
   unit_.now_ms = loop_->now_unix_ms();
   unit_.admits_writes = (work.judged_as->flags & kFlagWrite) != 0;
   unit_.written = unit_.write_refused = false;
@@ -450,8 +285,8 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
 
 void Executor::RunOnAllShards(Call& call) {
   const std::span<ShardHost* const> hosts = locks_->shards().hosts();
-  if (ChangesAllSlots(*call.spec) && std::ranges::any_of(locks_->held(), HasSealedSlots))
-    return call.reply->Error(kFlushDuringCutover);
+  if (ChangesAllSlots(*call.spec) && std::ranges::any_of(locks_->held(), admission::HasSealedSlots))
+    return call.reply->Error(admission::kFlushDuringCutover);
   if (!home_->routing().ServesDatabase(call.caller.db) && CoversDatabase(*call.spec))
     return call.reply->Error(ClosedDatabaseError(home_->topology(), call.caller.db));
   std::vector<Buffer> partials(hosts.size());

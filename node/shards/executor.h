@@ -1,4 +1,4 @@
-// Runs all commands that access storage shards: makes the admission checks in order, and determines what the reply must
+// Runs all commands that access storage shards: admits them (admission.h), and determines what the reply must
 // wait for. The caller must be on the loop's thread and hold the shards' locks, or in shared mode those of the slots.
 //
 // A single command uses Run. A unit (a transaction, a script, or a command on all shards) is admitted once, and then
@@ -24,10 +24,13 @@
 #include "node/shards/shard_locks.h"
 #include "node/shards/shard_work.h"
 #include "node/stats/command_meter.h"
-#include "storage/base/address_space.h"
 #include "storage/save/saver.h"
 
 namespace skein::node {
+
+namespace admission {
+struct State;
+}
 
 class Executor {
  public:
@@ -55,13 +58,6 @@ class Executor {
                 ValueReferences* references = nullptr);
 
   // ---- Runs (node/dispatch/command_run.h)
-  // Whether pipelined reads can skip the per-command checks: the locked shards serve every slot that is open in the
-  // loop's own gate, and nothing observes individual commands.
-  bool AdmitsRun();
-  // Whether a shard that has passed AdmitsRun also accepts a write now, provided that there is memory for the write.
-  bool TakesWrite(ShardHost& host) {
-    return !locks_->shards().any_held_long() && NodeTakesWrites() && host.HasRoomForRecords();
-  }
   // Returns the result of Shard::End. The shard and first key of `call` must be set.
   storage::Lsn RunAdmitted(Call& call, bool write) {
     call.shard->Begin(loop_->now_unix_ms(), write);
@@ -77,21 +73,14 @@ class Executor {
   void FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end, bool write, LogPoint* point);
 
   // ---- Shared mode
-  // A write is admitted before it locks its slots, because admission may evict. If these return false, the write needs
-  // the exclusive lock, under which it may be refused or postponed. TakesWrite is for a lane that has passed AdmitsRun.
-  bool AdmitsWrite(ShardLane& lane, uint16_t slot, uint32_t db) {
-    return IsPlain(lane.host(), slot, db) && TakesWrite(lane, slot);
-  }
-  bool AdmitsRun(ShardLane& lane) {
-    return lane.checked().run || (lane.checked().run = LoopAdmitsRun() && AdmitsRun(lane.host()));
-  }
-  bool TakesWrite(ShardLane& lane, uint16_t slot) {
-    return (lane.checked().log || CheckLog(lane)) && NodeTakesWrites() &&
-           !(locks_->shards().any_held_long() && Outdated(lane.host(), slot)) && lane_memory_.BeforeWrite(lane);
-  }
   void AfterWrite(ShardLane& lane) { lane_memory_.AfterWrite(lane); }
   // Calls Shard::End in either mode, and returns the end of the record, or 0 if there is none.
   storage::Lsn EndRecord(ShardHost& host);
+  // Marks the shard as in use, in either mode.
+  void NoteUse(ShardHost& host) {
+    if (shared_.active()) return shared_.lane(host)->NoteCommand(loop_->now_mono_ms());
+    if (host.state().last_command_ms != loop_->now_mono_ms()) host.state().last_command_ms = loop_->now_mono_ms();
+  }
   // Counts commands, transactions or scripts for the mode in which they have run.
   void CountLocked(uint64_t commands) {
     (shared_.active() ? loop_->stats().slot_lock_commands : loop_->stats().exclusive_lock_commands) += commands;
@@ -134,20 +123,12 @@ class Executor {
   // The log positions that a reply must wait for, if its command called ForEachShard outside a unit.
   LogPoints TakeObserved() { return observed_.empty() ? LogPoints() : std::exchange(observed_, {}); }
 
-  // ---- Checks
-  // Checks that the node's slot ownership and role allow it to serve the command.
-  RefusalKind CheckServes(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
-  // Whether the shard has yet to learn of a topology or role that this loop has already shown to clients.
-  bool Lags(ShardHost& host) const {
-    return host.shared_state().gate.changes < home_->gate().changes && !locks_->shards().any_held_long();
-  }
-  // Whether two shards have learned of the same topologies and roles.
-  static bool HaveSameView(const ShardHost& a, const ShardHost& b) {
-    const WriteGate &first = a.shared_state().gate, &second = b.shared_state().gate;
-    return first.changes == second.changes && first.topologies == second.topologies;
-  }
+  // ---- Facts for admission and for commit barriers
   // Whether a write may start: OK, Unavailable (wait for room) or FailedPrecondition (the error for the client).
   absl::Status MayWrite(ShardHost& host) const;
+  // As MayWrite, but regardless of defragmentation.
+  absl::Status MayLog(ShardHost& host) const;
+  Routing::Presence FindKeysOf(const ShardWork& work, ShardHost& host);
   // Whether the node has lost its role or the slot, and a long script has kept the shard from learning that.
   bool Outdated(ShardHost& host, uint16_t slot) const;
   // What a reply must wait for if its command accessed `slot` (kNoSlot: the entire shard) and appended records up to
@@ -161,29 +142,15 @@ class Executor {
   bool HasLease() { return !cluster_ || lease_checked_ms_ == loop_->now_mono_ms() || CheckLease(); }
 
  private:
+  friend struct admission::State;
+
   bool CheckLease();
-  static bool CheckLog(ShardLane& lane);
-  bool NodeTakesWrites() {
-    return HasLease() && (saver_ == nullptr || !saver_->refuses_writes()) &&
-           (!storage::IsAddressSpaceLimited() ||
-            (!storage::IsAddressSpaceLow() && locks_->shards().indexes().counted_bytes() == 0));
-  }
-  bool LoopAdmitsRun() const;
-  bool AdmitsRun(ShardHost& host);
-  // Whether the role and the topology let the shard serve the slot without further checks.
-  bool IsPlain(ShardHost& host, uint16_t slot, uint32_t db);
   void AfterWrite(ShardHost& host) { shared_.active() ? AfterWrite(*shared_.lane(host)) : memory_->AfterWrite(host); }
   // Outside of a sharded cluster, the keys of one command may be in any slots, as may those of SORT's patterns.
   bool SpansSlots(const CommandSpec& spec, bool multiple_keys) const {
     return !sharded_ && (multiple_keys || (spec.flags & kFlagMovableKeys) != 0);
   }
-  // Marks the shard as in use. Returns false if its state requires AdmitWithChecks.
-  bool EnterShard(ShardHost& host);
   ShardDone Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
-  // As MayWrite, but regardless of defragmentation.
-  absl::Status MayLog(ShardHost& host) const;
-  ShardDone AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
-  Routing::Presence FindKeysOf(const ShardWork& work, ShardHost& host);
 
   EventLoop* const loop_;
   Loop* const api_;

@@ -55,6 +55,7 @@ class ShardHost final : public storage::MutationObserver {
     int64_t last_command_ms = 0;  // CLOCK_MONOTONIC
     std::unique_ptr<SlotStats> slot_stats;
     WriteHolds holds;
+    WorkResult verdict_for_test = WorkResult::kRan;  // see admission_table.h
     TrackedKeys tracked;
     // See MemoryLimit.
     storage::Lsn room_until_lsn = 0;

@@ -53,6 +53,7 @@ struct ShardWork {
     for (const QueuedCall& call : queued) flags |= call.spec->flags;
     return flags;
   }
+  bool AnyHas(uint32_t flag) const { return (all_flags() & flag) != 0; }
   // The size of the request in RESP, with the commands of a transaction.
   uint64_t request_bytes() const {
     uint64_t bytes = SlotStats::WireSize(argv);

@@ -1,43 +1,8 @@
 #include "node/shards/write_gate.h"
 
 #include "fmt/format.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
-
-RefusalKind WriteGate::CheckGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const {
-  const auto refuse = [reply](RefusalKind type, const char* error) {
-    reply->Error(error);
-    return type;
-  };
-  const bool write = (spec.flags & kFlagWrite) != 0;
-  const bool uses_data = target != Target::kNoShard || spec.scope == Scope::kAllShards;
-  if (guard.catching_up && (write || uses_data) && (spec.flags & kFlagLoading) == 0) {
-    if (routing->unsharded())
-      return refuse(RefusalKind::kNotPrimary, "MASTERDOWN This node is recovering recent writes from its replicas");
-    // What Redis says at this moment, and what cluster clients retry on.
-    return refuse(RefusalKind::kReroute,
-                  "CLUSTERDOWN The cluster is down: this node is recovering recent writes from its replicas");
-  }
-  if (write && standby.read_only()) return refuse(RefusalKind::kNotPrimary, kIsStandby);
-  if (write && guard.few_replicas) return refuse(RefusalKind::kOther, "NOREPLICAS Not enough good replicas to write.");
-  if (write && guard.replica) return refuse(RefusalKind::kNotPrimary, kReadOnly);
-  // ROLE still says master, so a client would take an outdated value for the current one.
-  if (uses_data && routing->unsharded() && !routing->is_primary() && !guard.replica && (spec.flags & kFlagStale) == 0) {
-    return refuse(RefusalKind::kNotPrimary, "MASTERDOWN This node has been replaced as the primary");
-  }
-  if (guard.stale && (spec.flags & kFlagStale) == 0) {
-    return refuse(RefusalKind::kNotPrimary,
-                  "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
-  }
-  if (guard.reshaping && uses_data) return refuse(RefusalKind::kOther, kReshaping);
-  // Commands that touch no data and may run on stale data are served while loading, so that an operator can intervene.
-  // So are administrative ones, which report by themselves why they cannot run. PING is not: it asks for readiness.
-  const bool of_session = target == Target::kNoShard && spec.scope == Scope::kSession;
-  const uint32_t served = of_session ? kFlagLoading | kFlagStale | kFlagAdmin : kFlagLoading;
-  const bool loading = target == Target::kNoShard ? guard.loading : target == Target::kLoadingShard;
-  return !loading || (spec.flags & served) != 0 ? RefusalKind::kNone : refuse(RefusalKind::kOther, kLoading);
-}
 
 bool WriteGate::AwaitsCopy(const storage::Shard& shard, uint16_t slot) const {
   if (!standby.read_only() || standby.yielding || slot == storage::kNoSlot) return false;

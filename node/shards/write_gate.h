@@ -1,4 +1,4 @@
-// Decides which commands the topology and the node's role allow. Every loop has a gate, and gives each of its home
+// The topology and the node's role, as admission sees them. Every loop has a gate, and gives each of its home
 // shards a copy. A command must pass both the gate of its own loop and the gate of its storage shard.
 #ifndef SKEIN_NODE_SHARDS_WRITE_GATE_H_
 #define SKEIN_NODE_SHARDS_WRITE_GATE_H_
@@ -27,17 +27,12 @@ struct WriteGate {
   // Counts only those topologies. A topology and a guard can reach two loops in different orders.
   uint64_t topologies = 0;
 
-  // Whether commands for the slot need no further check.
-  bool Open(uint16_t slot) const { return Open() && routing->Plain(slot); }
-  // The same, apart from routing.
+  // Whether the node has started, and its role restricts no command.
   bool Open() const { return !starting && !guard.any() && !standby.read_only(); }
   bool is_primary() const { return routing->is_primary() && !guard.replica; }
   // A standby waits for the deletions of its source, as a replica does.
   bool expires_keys() const { return is_primary() && !standby.read_only(); }
 
-  // The kind of shard that a command runs on, for the checks of the RoleGuard.
-  enum class Target : uint8_t { kNoShard, kShard, kLoadingShard };
-  RefusalKind CheckGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const;
   // Whether this is a standby that has no complete copy of the slot. `slot` is kNoSlot for a command without keys.
   bool AwaitsCopy(const storage::Shard& shard, uint16_t slot) const;
   // Does not check which keys exist, so a migrating slot passes.

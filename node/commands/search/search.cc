@@ -19,7 +19,8 @@ constexpr CommandSpec OnIndexes(const char* name, int arity, uint32_t flags, uin
   const auto merge = [](Call& call, std::span<const std::string_view>) {
     SearchCall::Run(call, kCommand, /*as_entry=*/false);
   };
-  return OnAllShards(name, arity, flags, kAclSearch | acl, run, merge);
+  return OnAllShards(name, arity, flags | kFlagUsesAllSlots | kFlagAsksOwners | kFlagNoImport, kAclSearch | acl, run,
+                     merge);
 }
 
 constexpr CommandSpec kSearchCommands[] = {
