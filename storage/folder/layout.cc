@@ -238,6 +238,7 @@ absl::Status WriteFirstIncr(FileSystem* fs, const std::string& dir, uint32_t sha
   header.shard_count = count;
   header.sequence = start.sequence;
   header.start_lsn = start.lsn;
+  header.history = start.history;
   header.salt = RandomSalt();
   header.created = WallClock();
   if (made != nullptr) *made = header;

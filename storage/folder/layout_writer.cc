@@ -148,7 +148,9 @@ absl::StatusOr<Manifest> WriteLayout(FileSystem* fs, const std::string& dir,
     const LogPosition start = options.positions.empty() ? LogPosition() : options.positions.at(i);
     if (absl::Status wrote = WriteBase(fs, base, *shards[i], count, start, options, &meter); !wrote.ok()) return wrote;
     KillPoint("layout.base-synced");
-    if (absl::Status wrote = WriteFirstIncr(fs, dir, i, count, {.lsn = start.end}); !wrote.ok()) return wrote;
+    if (absl::Status wrote = WriteFirstIncr(fs, dir, i, count, {.lsn = start.end, .history = start.history});
+        !wrote.ok())
+      return wrote;
     KillPoint("layout.incr-synced");
     manifest.shards[i].base = Manifest::FileRef{kFirstSequence, start.end};
     manifest.shards[i].incrs = {{kFirstSequence, start.end}};

@@ -26,6 +26,7 @@ inline constexpr uint64_t kMaxManifestSize = 256u << 20;
 struct LogStart {
   Lsn lsn = 0;
   uint64_t sequence = 1;
+  std::vector<Reign> history = {};  // the reigns that began before it
 };
 
 struct Manifest {

@@ -233,10 +233,11 @@ def test_a_node_without_room_for_its_first_aof_starts_and_says_so(make_node: Mak
     (small_disk / "filler").write_bytes(bytes(20 << 20))
     del node.directives["appendonly"]
     assert setting(node.start(), "appendonly") == "no" and node.call("DBSIZE") == 1
-    await_that(lambda: b"CONFIG SET appendonly yes" in node.call("CLUSTER", "DOCTOR"))
+    advice = "CONFIG SET appendonly yes"
+    await_that(lambda: advice in repr(node.call("CLUSTER", "DOCTOR")))
     (small_disk / "filler").unlink()
-    node.call("CONFIG", "SET", "appendonly", "yes")
-    await_that(lambda: b"CONFIG SET appendonly yes" not in node.call("CLUSTER", "DOCTOR"))
+    node.call(*advice.split())
+    await_that(lambda: advice not in repr(node.call("CLUSTER", "DOCTOR")))
 
 
 def test_a_small_disk_is_not_filled_by_the_log(make_node: Make, small_disk: pathlib.Path) -> None:
