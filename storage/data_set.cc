@@ -327,11 +327,8 @@ absl::Status CheckFolder(const DataSetOptions& configured, const std::string& di
   return CheckWithoutLogs(options);
 }
 
-// Converts an implied AOF whose storage shards or databases the options would refuse.
-absl::Status FitLayout(const DataSetOptions& options) {
-  if (!options.aof_implied || LoadManifest(options).ok()) return absl::OkStatus();
-  const absl::StatusOr<std::optional<Manifest>> found = LoadManifest(ToleratingLayout(options));
-  if (!found.ok() || !found->has_value()) return found.status();
+// Gives an implied AOF the storage shards and databases of the options.
+absl::Status ConvertLayout(const DataSetOptions& options) {
   const absl::StatusOr<ReshardReport> report =
       Reshard({.place = {.dir = options.dir, .append_dir = options.append_dir, .fs = options.fs},
                .to = options.shards,
@@ -341,13 +338,7 @@ absl::Status FitLayout(const DataSetOptions& options) {
   LOG(WARNING) << AppendDir(options) << ": converted to " << options.shards << " storage shards and "
                << options.databases << " databases. The previous files are kept as " << report->kept
                << ", which you can delete if it is not needed";
-  return absl::OkStatus();
-}
-
-// From now on, the present RDB file must not pass for one that was put there to replace the AOF.
-absl::Status AdoptDump(const DataSetOptions& options) {
-  if (options.save.rdb_name.empty()) return absl::OkStatus();
-  return AdoptSnapshot(FileSystemOf(options), JoinPath(options.dir, options.save.rdb_name), options.aof_implied);
+  return KnownSnapshots(options).Adopt(/*create=*/true);
 }
 
 absl::StatusOr<std::unique_ptr<DataSet>> OpenWithoutLogs(DataSetOptions options,
@@ -357,7 +348,7 @@ absl::StatusOr<std::unique_ptr<DataSet>> OpenWithoutLogs(DataSetOptions options,
   auto set = std::make_unique<DataSetImpl>(options, nullptr);
   if (absl::Status status = set->ReserveThreads(); !status.ok()) return status;
   if (absl::Status status = set->LoadRdb(options, positions); !status.ok()) return status;
-  if (absl::Status status = AdoptDump(options); !status.ok()) return status;
+  if (absl::Status status = KnownSnapshots(options).Adopt(options.aof_implied); !status.ok()) return status;
   if (older.empty()) return set;
   const absl::StatusOr<std::unique_ptr<FileLock>> lock = LockFolder(options);
   if (!lock.ok()) return lock.status();
@@ -377,10 +368,11 @@ absl::StatusOr<std::unique_ptr<DataSet>> DataSet::Open(const DataSetOptions& opt
   for (int round = 0; round < kRounds; ++round) {
     if (!ready.ok()) return ready.status();
     if (!ready->logs) return OpenWithoutLogs(options, ready->older);
-    if (absl::Status status = FitLayout(options); !status.ok()) return status;
-    absl::StatusOr<std::unique_ptr<LogSet>> logs = LogSet::Open(options);
+    // An AOF with another layout is converted only once it is known to be the newest data.
+    const bool converts = options.aof_implied && !LoadManifest(options).ok();
+    DataSetOptions found = converts ? ToleratingLayout(options) : options;
+    absl::StatusOr<std::unique_ptr<LogSet>> logs = LogSet::Open(found);
     if (!logs.ok()) return logs.status();
-    DataSetOptions found = options;
     found.databases = (*logs)->databases();
     auto set = std::make_unique<DataSetImpl>(found, *std::move(logs));
     if (absl::Status status = set->ReserveThreads(); !status.ok()) return status;
@@ -389,10 +381,13 @@ absl::StatusOr<std::unique_ptr<DataSet>> DataSet::Open(const DataSetOptions& opt
     if (verdict->newest == Newest::kLog) {
       absl::Status status;
       if (!verdict->dump_in_log) status = KeepOlder(options, options.save.rdb_name, options.append_dir);
-      if (status.ok()) status = AdoptDump(options);
+      if (status.ok()) status = KnownSnapshots(options).Adopt(options.aof_implied);
       if (status.ok() && !options.append_only) status = set->EndLogs();
       if (!status.ok()) return status;
-      return set;
+      if (!converts) return set;
+      set.reset();
+      if (status = ConvertLayout(options); !status.ok()) return status;
+      continue;
     }
     set.reset();
     const absl::StatusOr<std::unique_ptr<FileLock>> lock = LockFolder(options);

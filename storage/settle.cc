@@ -18,9 +18,10 @@ namespace {
 
 std::string DumpPath(const DataSetOptions& options) { return JoinPath(options.dir, options.save.rdb_name); }
 
-absl::StatusOr<SnapshotOrigin> OriginOfDump(const DataSetOptions& options) {
-  if (options.save.rdb_name.empty()) return SnapshotOrigin::kUntracked;
-  return OriginOfSnapshot(FileSystemOf(options), DumpPath(options));
+// Whether a foreign RDB file has appeared after the last write to the log. An earlier one is a backup or a leftover.
+bool IsRestore(const DataSetOptions& options, const FoundLog& log) {
+  const UnixMillis placed = FileSystemOf(options)->ChangedAt(DumpPath(options));
+  return placed == 0 || placed >= (log.off != 0 ? log.off : log.latest);
 }
 
 // An RDB file tells in whole seconds when it was saved. If that is the second in which the log ended, the file system
@@ -104,9 +105,10 @@ FoundLog FoundIn(const Manifest& manifest, const std::vector<ShardRecovery>& fou
 absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log,
                               const std::vector<std::unique_ptr<Shard>>* shards) {
   const Verdict alone{.newest = Newest::kLog, .dump_in_log = true};
-  const absl::StatusOr<SnapshotOrigin> origin = OriginOfDump(options);
+  const absl::StatusOr<SnapshotOrigin> origin = KnownSnapshots(options).Origin();
   if (!origin.ok()) return origin.status();
-  if (*origin == SnapshotOrigin::kForeign && options.aof_implied) return Verdict{.newest = Newest::kDump};
+  const bool foreign = *origin == SnapshotOrigin::kForeign && options.aof_implied;
+  if (foreign && (log.read || log.off != 0) && IsRestore(options, log)) return Verdict{.newest = Newest::kDump};
   const absl::StatusOr<std::optional<DumpHead>> dump = FindDump(options);
   if (absl::IsDataLoss(dump.status()) || absl::IsUnimplemented(dump.status())) {
     // It cannot be the data of a node whose log was on. Of another it may be all there is.
@@ -116,7 +118,8 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   if (!dump->has_value()) return alone;
   FoundLog dated = Dated(options, log, **dump);
   dated.knows_dump = *origin == SnapshotOrigin::kOwn;
-  const Verdict verdict = Judge(dated, Ordered(options, dated, **dump));
+  Verdict verdict = Judge(dated, Ordered(options, dated, **dump));
+  if (foreign) verdict.dump_in_log = false;  // Somebody has put it there, so it is not overwritten.
   // A node that saved and ended: the log goes on, so that those who follow it do.
   const bool asks = log.off == 0 && shards != nullptr && !verdict.dump_in_log;
   return asks && DumpHoldsTheSame(options, *shards) ? alone : verdict;
@@ -143,7 +146,7 @@ absl::StatusOr<Ready> MakeReady(const DataSetOptions& options) {
   const absl::StatusOr<std::optional<Manifest>> manifest = ReadManifest(AppendDir(options), options);
   if (!manifest.ok()) return manifest.status();
   if (!manifest->has_value()) return Ready{.logs = options.append_only};
-  if ((*manifest)->off == 0 && !options.aof_implied) return Ready{.logs = true};
+  if ((*manifest)->off == 0) return Ready{.logs = true};
   const absl::StatusOr<Verdict> verdict = Weigh(options, FoundIn(**manifest), nullptr);
   if (!verdict.ok()) return verdict.status();
   return verdict->newest == Newest::kDump ? TakeDump(options, *verdict) : Ready{.logs = true};
@@ -155,8 +158,8 @@ absl::StatusOr<Ready> TakeDump(const DataSetOptions& options, const Verdict& ver
   if (verdict.newest == Newest::kEach) {
     status = Merge(options, verdict.from_dump);
   } else if (options.append_only) {
-    LOG_IF(WARNING,
-           options.aof_implied && OriginOfDump(options).value_or(SnapshotOrigin::kOwn) == SnapshotOrigin::kForeign)
+    LOG_IF(WARNING, options.aof_implied &&
+                        KnownSnapshots(options).Origin().value_or(SnapshotOrigin::kOwn) == SnapshotOrigin::kForeign)
         << DumpPath(options) << ": this node has not written this file, so it replaces the data in "
         << AppendDir(options) << SeeRunbook("switched-off");
     status = Convert(options, {ImportSource::Kind::kRdb, name, DumpPath(options), {options.append_dir}});

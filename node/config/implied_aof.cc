@@ -1,5 +1,8 @@
 #include "node/config/implied_aof.h"
 
+#include <cerrno>
+#include <filesystem>
+
 #include "node/config/check.h"
 #include "node/config/start.h"
 #include "storage/base/file.h"
@@ -42,6 +45,14 @@ void ApplyAofDefaults(const DirectiveSet& given, Config* config) {
   // Another server records itself as the owner only after it has loaded its data.
   const bool available = OwnsAofDirectory(*config) && storage::CheckLock(DataSetOptionsOf(*config)).ok();
   if (config->aof_implied && !available) config->appenddirname = named.appenddirname;
+}
+
+absl::Status CheckRoomForFirstAof(const Config& config) {
+  std::error_code no_file, unknown_space;
+  const uintmax_t size = std::filesystem::file_size(PathOf(config, config.dbfilename), no_file);
+  // The AOF begins with a copy of the snapshot, a save needs another, and the log needs some room to grow.
+  if (no_file || std::filesystem::space(config.dir, unknown_space).available / 3 >= size) return absl::OkStatus();
+  return storage::ErrnoStatus(ENOSPC, "an AOF needs free space of three times the size of " + config.dbfilename);
 }
 
 bool MayStartWithoutAof(const Config& config, const storage::DataSetOptions& options, const absl::Status& error) {

@@ -15,6 +15,8 @@ void ApplyAofDefaults(const DirectiveSet& given, Config* config);
 // Whether `error` says that the disk has no room for the first AOF, which neither the user nor the commit mode
 // requires.
 bool MayStartWithoutAof(const Config& config, const storage::DataSetOptions& options, const absl::Status& error);
+// Returns such an error if the first AOF would leave no room for the next snapshot, whose failure stops writes.
+absl::Status CheckRoomForFirstAof(const Config& config);
 
 }  // namespace skein::node
 

@@ -49,10 +49,11 @@ absl::Status AddMissing(const std::string& name, const Config& config, std::stri
   Config said;
   ApplyTlsOnlyDefaults(config, {}, &said);
   if (absl::Status status = LoadText(*text, name, &said); !status.ok()) return status;
-  // A default is not written, so that the next start decides again.
-  if (!said.appendonly_given && !config.appendonly_given) {
-    said.appendonly = config.appendonly;
-    said.aof_implied = config.aof_implied;
+  // An implied AOF is written only if a start in an empty directory would not have one. A chosen setting is always
+  // written, and then determines the default of save.
+  if (!said.appendonly_given && (config.aof_implied || config.appendonly_given)) {
+    said.appendonly = config.appendonly && (config.appendonly_given || !EffectiveSave(config).empty());
+    said.aof_implied = !config.appendonly_given;
   }
   std::string added;
   for (const Directive& d : Directives()) {

@@ -83,6 +83,7 @@ storage::SaveOptions SaveOptionsOf(const Config& config) {
   storage::SaveOptions options;
   options.rdb_name = config.dbfilename;
   if (DirMoved(config)) options.rdb_dir = config.dir;
+  options.aof_name = config.appenddirname;
   options.compress = config.rdbcompression;
   options.checksum = config.rdbchecksum;
   options.valkey = config.rdb_dialect == "valkey";

@@ -138,7 +138,11 @@ void LiveConfig::Publish(const ConfigPtr& next) {
 absl::Status LiveConfig::ClaimFiles() {
   const storage::MutexLock one_at_a_time(&change_mutex_);
   const ConfigPtr now = config();
-  // Another dbfilename would not help a server whose AOF is in use too.
+  // Another dbfilename would not help a server whose AOF is in use too, unless the AOF is named after it.
+  if (now->aof_implied) {
+    snapshot_ = SnapshotClaimOf(*now);
+    if (absl::Status status = snapshot_->Take(); !status.ok()) return status;
+  }
   if (now->appendonly) {
     if (absl::Status status = storage::CheckLock(DataSetOptionsOf(*now)); !status.ok()) return status;
     if (absl::Status status = storage::CheckAofOwner(DataSetOptionsOf(*now)); !status.ok()) return status;

@@ -114,7 +114,9 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   // The state file alone does not decide: it may be from before the node became a voter.
   const bool restored =
       (config()->write_commit == WriteCommit::kQuorum || quorum.takes_part) && CopyIdWasDeleted(options);
-  absl::StatusOr<std::unique_ptr<storage::DataSet>> data = options_.open_data(options);
+  const absl::Status room = options.aof_implied ? CheckRoomForFirstAof(*config()) : absl::OkStatus();
+  absl::StatusOr<std::unique_ptr<storage::DataSet>> data =
+      MayStartWithoutAof(*config(), options, room) ? room : options_.open_data(options);
   if (!data.ok() && quorum.other_member && SetDamagedCopyAside(options, data.status())) {
     data = options_.open_data(options);
   }

@@ -235,6 +235,12 @@ class PosixFileSystem : public FileSystem {
     return int64_t{info.st_mtim.tv_sec} * 1000 + info.st_mtim.tv_nsec / 1'000'000;
   }
 
+  int64_t ChangedAt(const std::string& path) override {
+    struct stat info;
+    if (stat(path.c_str(), &info) != 0) return 0;
+    return int64_t{info.st_ctim.tv_sec} * 1000 + info.st_ctim.tv_nsec / 1'000'000;
+  }
+
   absl::Status Link(const std::string& from, const std::string& to) override {
     return link(from.c_str(), to.c_str()) < 0 ? ErrnoStatus(errno, from) : absl::OkStatus();
   }

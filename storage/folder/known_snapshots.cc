@@ -4,23 +4,15 @@
 #include <memory>
 #include <string_view>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "storage/folder/layout.h"
 #include "storage/log/record.h"
 
 namespace skein::storage {
 namespace {
 
-constexpr std::string_view kKnownSnapshotsHeader = "skein-snapshots 1\n";
-constexpr uint64_t kMaxKnownSnapshotsSize = 4096;
-
-std::string ListOf(const std::string& path) { return path + ".checksums"; }
-
-// Returns an empty string if the list is missing or is not understood.
-absl::StatusOr<std::string> ReadKnownSnapshots(FileSystem* fs, const std::string& path) {
-  absl::StatusOr<std::string> text = fs->ReadFile(ListOf(path), kMaxKnownSnapshotsSize);
-  if (absl::IsNotFound(text.status()) || (text.ok() && !text->starts_with(kKnownSnapshotsHeader))) return std::string();
-  return text;
-}
+constexpr std::string_view kKnownSnapshotsHeader = "skein-snapshots 1 ";
 
 // Returns the line of a file in the list, or an empty string if the file is missing. The start of an RDB file has the
 // time of the save, and its end has the checksum of all data.
@@ -41,39 +33,67 @@ absl::StatusOr<std::string> SnapshotLine(FileSystem* fs, const std::string& path
 
 bool ListsSnapshot(const std::string& list, const std::string& line) { return list.find("\n" + line) != list.npos; }
 
+// Whether a list that was modified at that time is the file that the node wrote, or a copy that has kept its time.
+bool HasOriginalTime(const std::string& list, UnixMillis modified) {
+  constexpr UnixMillis kToleranceMs = 1000;
+  const size_t start = kKnownSnapshotsHeader.size();
+  UnixMillis written = 0;
+  return absl::SimpleAtoi(list.substr(start, list.find('\n') - start), &written) && written > modified - kToleranceMs &&
+         written < modified + kToleranceMs;
+}
+
 }  // namespace
 
-absl::StatusOr<SnapshotOrigin> OriginOfSnapshot(FileSystem* fs, const std::string& path) {
-  const absl::StatusOr<std::string> list = ReadKnownSnapshots(fs, path);
+KnownSnapshots::KnownSnapshots(FileSystem* fs, const std::string& dir, const std::string& aof_dir,
+                               const std::string& rdb_name)
+    : fs_(fs),
+      rdb_path_(rdb_name.empty() ? "" : JoinPath(dir, rdb_name)),
+      list_path_(rdb_name.empty() ? "" : JoinPath(aof_dir, rdb_name + ".checksums")) {}
+
+KnownSnapshots::KnownSnapshots(const DataSetOptions& options)
+    : KnownSnapshots(FileSystemOf(options), options.dir, AppendDir(options), options.save.rdb_name) {}
+
+absl::StatusOr<std::string> KnownSnapshots::Read() const {
+  constexpr uint64_t kMaxListBytes = 4096;
+  if (list_path_.empty() || !fs_->Exists(list_path_).value_or(false)) return std::string();
+  absl::StatusOr<std::string> text = fs_->ReadFile(list_path_, kMaxListBytes);
+  return text.ok() && !text->starts_with(kKnownSnapshotsHeader) ? std::string() : text;
+}
+
+absl::Status KnownSnapshots::Write(const std::string& lines) const {
+  // A crash may have left the last rename of the RDB file unsynced, and the predecessor must be listed until then.
+  if (absl::Status status = fs_->SyncDir(DirName(rdb_path_)); !status.ok()) return status;
+  return fs_->ReplaceFile(list_path_, absl::StrCat(std::string(kKnownSnapshotsHeader), WallClock(), "\n", lines));
+}
+
+absl::StatusOr<SnapshotOrigin> KnownSnapshots::Origin() const {
+  const absl::StatusOr<std::string> list = Read();
   if (!list.ok()) return list.status();
   if (list->empty()) return SnapshotOrigin::kUntracked;
-  const absl::StatusOr<std::string> line = SnapshotLine(fs, path);
+  const absl::StatusOr<std::string> line = SnapshotLine(fs_, rdb_path_);
   if (!line.ok()) return line.status();
   if (line->empty()) return SnapshotOrigin::kUntracked;
-  return ListsSnapshot(*list, *line) ? SnapshotOrigin::kOwn : SnapshotOrigin::kForeign;
+  // The node writes the list after the RDB file, so a later file has been put back, even if it has the same contents.
+  const UnixMillis listed = fs_->ModifiedAt(list_path_), modified = fs_->ModifiedAt(rdb_path_);
+  // A file whose time was in the future when it was listed has not changed since.
+  const bool put_back = modified > listed && modified <= fs_->ChangedAt(rdb_path_) && HasOriginalTime(*list, listed);
+  return ListsSnapshot(*list, *line) && !put_back ? SnapshotOrigin::kOwn : SnapshotOrigin::kForeign;
 }
 
-absl::Status AdoptSnapshot(FileSystem* fs, const std::string& path, bool create) {
-  const absl::StatusOr<std::string> list = ReadKnownSnapshots(fs, path);
-  if (!list.ok() || (list->empty() && !create)) return list.status();
-  const absl::StatusOr<std::string> line = SnapshotLine(fs, path);
-  if (!line.ok()) return line.status();
-  const std::string wanted = std::string(kKnownSnapshotsHeader) + *line;
-  if (wanted == *list) return absl::OkStatus();
-  // A crash may have left the rename of this file unsynced, and the list must outlast its predecessor.
-  if (absl::Status status = fs->SyncDir(DirName(path)); !status.ok()) return status;
-  return fs->ReplaceFile(ListOf(path), wanted);
+absl::Status KnownSnapshots::Adopt(bool create) const {
+  const absl::StatusOr<std::string> list = Read();
+  if (!list.ok() || list_path_.empty() || (list->empty() && !create)) return list.status();
+  const absl::StatusOr<std::string> line = SnapshotLine(fs_, rdb_path_);
+  return line.ok() ? Write(*line) : line.status();
 }
 
-absl::Status ExpectSnapshot(FileSystem* fs, const std::string& path, const std::string& next) {
-  const absl::StatusOr<std::string> list = ReadKnownSnapshots(fs, path);
+absl::Status KnownSnapshots::Expect(const std::string& next) const {
+  const absl::StatusOr<std::string> list = Read();
   if (!list.ok() || list->empty()) return list.status();
-  const absl::StatusOr<std::string> present = SnapshotLine(fs, path), coming = SnapshotLine(fs, next);
+  const absl::StatusOr<std::string> present = SnapshotLine(fs_, rdb_path_), coming = SnapshotLine(fs_, next);
   if (!present.ok()) return present.status();
   if (!coming.ok()) return coming.status();
-  if (absl::Status status = fs->SyncDir(DirName(path)); !status.ok()) return status;
-  const std::string predecessor = ListsSnapshot(*list, *present) ? *present : "";
-  return fs->ReplaceFile(ListOf(path), std::string(kKnownSnapshotsHeader) + predecessor + *coming);
+  return Write((ListsSnapshot(*list, *present) ? *present : "") + *coming);
 }
 
 }  // namespace skein::storage

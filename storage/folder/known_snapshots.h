@@ -1,5 +1,6 @@
 // Tells the RDB file that the node has last written or loaded from one that somebody has put in its place. The list is
-// a file beside the RDB file; storage/FORMAT.md has its format. Any thread that holds the claim of the RDB file.
+// kept in the AOF directory, so that it is copied and restored together with the log that it applies to.
+// storage/FORMAT.md has its format. Any thread that holds the claim of the RDB file.
 #ifndef SKEIN_STORAGE_FOLDER_KNOWN_SNAPSHOTS_H_
 #define SKEIN_STORAGE_FOLDER_KNOWN_SNAPSHOTS_H_
 
@@ -8,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "storage/base/file.h"
+#include "storage/folder/options.h"
 
 namespace skein::storage {
 
@@ -17,13 +19,27 @@ enum class SnapshotOrigin : uint8_t {
   kForeign,
 };
 
-// In all of these, `path` is that of the RDB file.
-absl::StatusOr<SnapshotOrigin> OriginOfSnapshot(FileSystem* fs, const std::string& path);
-// Durably makes the present file, if there is one, the only known snapshot. Without `create`, it only updates a list
-// that exists.
-absl::Status AdoptSnapshot(FileSystem* fs, const std::string& path, bool create);
-// Durably adds the file at `next` to a list that exists. Call it before that file is renamed to `path`.
-absl::Status ExpectSnapshot(FileSystem* fs, const std::string& path, const std::string& next);
+class KnownSnapshots {
+ public:
+  // `dir` holds the RDB file, and `aof_dir` is the path of the AOF directory.
+  KnownSnapshots(FileSystem* fs, const std::string& dir, const std::string& aof_dir, const std::string& rdb_name);
+  explicit KnownSnapshots(const DataSetOptions& options);
+
+  absl::StatusOr<SnapshotOrigin> Origin() const;
+  // Durably makes the present file, if there is one, the only known snapshot. Without `create`, it only updates a list
+  // that exists.
+  absl::Status Adopt(bool create) const;
+  // Durably adds the file at `next` to a list that exists. Call it before that file is renamed to the RDB file.
+  absl::Status Expect(const std::string& next) const;
+
+ private:
+  // Returns an empty string if the list is missing or is not understood.
+  absl::StatusOr<std::string> Read() const;
+  absl::Status Write(const std::string& lines) const;
+
+  FileSystem* const fs_;
+  const std::string rdb_path_, list_path_;  // empty if the data set has no RDB file
+};
 
 }  // namespace skein::storage
 

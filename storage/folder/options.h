@@ -39,22 +39,23 @@ struct RetentionPolicy {
 
 // Directives; may change at run time (DataSet::SetSaveOptions).
 struct SaveOptions {
-  std::string rdb_name = "dump.rdb";      // dbfilename, inside dir
-  std::string rdb_dir;                    // dir as it was set at run time; empty: the data folder
-  bool compress = true;                   // rdbcompression
-  bool checksum = true;                   // rdbchecksum: of the RDB file; bases always have one
-  bool valkey = false;                    // rdb-dialect: of the RDB file; bases use the Redis dialect
-  Backlen backlen = Backlen::kAuto;       // rdb-listpack-backlen: of the RDB file only
-  std::vector<SavePoint> save_points;     // save
-  bool stop_writes_on_error = true;       // stop-writes-on-bgsave-error
-  bool incremental_sync = true;           // rdb-save-incremental-fsync
-  bool rewrite_incremental_sync = true;   // aof-rewrite-incremental-fsync
-  uint32_t rewrite_percentage = 100;      // auto-aof-rewrite-percentage; 0: never
-  uint64_t rewrite_min_size = 64u << 20;  // auto-aof-rewrite-min-size, of a shard's files
-  bool rewrite_to_save_space = false;     // lower that size if the disk has little room
-  uint64_t buffer_limit = 8u << 20;       // snapshot-buffer-limit: unwritten bytes per shard
-  uint64_t max_rate = 0;                  // snapshot-max-rate, in bytes per second; 0: no limit
-  std::string redis_version = "7.4.0";    // the server version recorded in the files
+  std::string rdb_name = "dump.rdb";       // dbfilename, inside dir
+  std::string rdb_dir;                     // dir as it was set at run time; empty: the data folder
+  std::string aof_name = "appendonlydir";  // appenddirname, which holds the list of known snapshots
+  bool compress = true;                    // rdbcompression
+  bool checksum = true;                    // rdbchecksum: of the RDB file; bases always have one
+  bool valkey = false;                     // rdb-dialect: of the RDB file; bases use the Redis dialect
+  Backlen backlen = Backlen::kAuto;        // rdb-listpack-backlen: of the RDB file only
+  std::vector<SavePoint> save_points;      // save
+  bool stop_writes_on_error = true;        // stop-writes-on-bgsave-error
+  bool incremental_sync = true;            // rdb-save-incremental-fsync
+  bool rewrite_incremental_sync = true;    // aof-rewrite-incremental-fsync
+  uint32_t rewrite_percentage = 100;       // auto-aof-rewrite-percentage; 0: never
+  uint64_t rewrite_min_size = 64u << 20;   // auto-aof-rewrite-min-size, of a shard's files
+  bool rewrite_to_save_space = false;      // lower that size if the disk has little room
+  uint64_t buffer_limit = 8u << 20;        // snapshot-buffer-limit: unwritten bytes per shard
+  uint64_t max_rate = 0;                   // snapshot-max-rate, in bytes per second; 0: no limit
+  std::string redis_version = "7.4.0";     // the server version recorded in the files
   RetentionPolicy retention = {};
   bool operator==(const SaveOptions&) const = default;
 };

@@ -217,7 +217,7 @@ std::vector<LogPosition> UsablePositions(const DataSetOptions& options) {
   const bool adopts_count = options.follow && !options.shards_configured && !options.shards_fixed;
   if (saved.size() != options.shards && (!adopts_count || saved.size() > kMaxShards)) return {};
   // A primary that no longer has replicas is spared the cost of a log.
-  if (!options.follow && std::ranges::none_of(saved, &SavedPosition::backlog)) return {};
+  if (!options.follow && !options.append_only && std::ranges::none_of(saved, &SavedPosition::backlog)) return {};
   std::vector<LogPosition> positions;
   positions.reserve(saved.size());
   for (SavedPosition& one : saved) positions.push_back(std::move(one.position));
@@ -274,7 +274,13 @@ absl::StatusOr<std::optional<ImportSource>> FindImport(const DataSetOptions& opt
   using None = std::optional<ImportSource>;
   const absl::StatusOr<std::vector<std::string>> names = FileSystemOf(options)->List(AppendDir(options));
   if (!names.ok() && !absl::IsNotFound(names.status())) return names.status();
-  if (names.ok() && std::find(names->begin(), names->end(), kManifestName) != names->end()) return None();
+  if (names.ok() && std::find(names->begin(), names->end(), kManifestName) != names->end()) {
+    if (std::ranges::count(*names, options.append_file + ".manifest") == 0) return None();
+    return absl::FailedPreconditionError(AppendDir(options) +
+                                         ": holds both this node's AOF and one of Redis; to import that of Redis, move "
+                                         "the directory away and copy it again, and otherwise remove " +
+                                         options.append_file + ".* from it" + SeeRunbook("from-redis"));
+  }
   absl::StatusOr<std::optional<ImportSource>> log = FindRedisLog(options);
   if (!log.ok()) return log;
   // The refusal of a folder without a manifest.
@@ -384,6 +390,7 @@ absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::un
   layout.compress = options.save.compress;
   layout.positions = positions;
   absl::Status made = positions.empty() ? absl::OkStatus() : MarkOutdated(fs, fresh, positions);
+  if (made.ok()) made = KnownSnapshots(fs, options.dir, fresh, options.save.rdb_name).Adopt(options.aof_implied);
   if (made.ok()) made = WriteLayout(fs, fresh, shards, layout).status();
   if (absl::IsResourceExhausted(made)) RemoveAside(fs, fresh).IgnoreError();  // The node may start without an AOF.
   if (!made.ok()) return made;
@@ -416,11 +423,9 @@ absl::Status Convert(const DataSetOptions& options, const ImportSource& source) 
   if (!is_dump || !options.aof_implied) moves.push_back({source.name, *std::move(aside)});
   std::vector<std::string> older = source.older;
   if (options.aof_implied) std::erase(older, options.save.rdb_name);
-  const absl::Status status = PutInPlace(
-      options, shards, options.shards_configured ? Manifest::Chosen::kConfigured : Manifest::Chosen::kDefaulted,
-      std::move(moves), older, positions);
-  if (!status.ok() || !options.aof_implied) return status;
-  return AdoptSnapshot(FileSystemOf(options), JoinPath(options.dir, options.save.rdb_name), /*create=*/true);
+  return PutInPlace(options, shards,
+                    options.shards_configured ? Manifest::Chosen::kConfigured : Manifest::Chosen::kDefaulted,
+                    std::move(moves), older, positions);
 }
 
 absl::Status Merge(const DataSetOptions& options, const std::vector<bool>& from_dump) {

@@ -106,12 +106,13 @@ absl::Status SaveRun::FinishRdb() {
   if (plan_.queue->interrupted()) return absl::CancelledError("cancelled");
   if (elsewhere_) return absl::OkStatus();
   const std::string path = JoinPath(RdbDir(), plan_.options.rdb_name);
-  if (absl::Status status = ExpectSnapshot(env_.fs, path, file.path()); !status.ok()) return status;
+  const KnownSnapshots known(env_.fs, RdbDir(), JoinPath(RdbDir(), plan_.options.aof_name), plan_.options.rdb_name);
+  if (absl::Status status = known.Expect(file.path()); !status.ok()) return status;
   if (absl::Status status = env_.fs->Rename(file.path(), path); !status.ok()) return status;
   KillPoint("rdb.renamed");
   if (absl::Status status = env_.fs->SyncDir(RdbDir()); !status.ok()) return status;
   KillPoint("rdb.folder-synced");
-  return AdoptSnapshot(env_.fs, path, /*create=*/false);
+  return known.Adopt(/*create=*/false);
 }
 
 void SaveRun::StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan) {

@@ -45,9 +45,11 @@ Replacement JudgeByAnswer(const FlowContext& context, const DataOrigin& origin, 
       context.host->loading() || (transient && !origin.kept() && (!origin.promoted() || origin.failed_over));
   const storage::LogPosition position = OwnDataPosition(context);
   if (!HasLostRecords({answer.end, answer.history}, position)) return Replacement::kSameData;
-  // Data without a history cannot be compared with that of the node which Sentinel has promoted.
-  const bool succeeded = origin.failed_over && !origin.kept() && position.history.empty() &&
-                         std::ranges::any_of(answer.history, IsPromotion);
+  // Data that has no history, or comes from Redis, cannot be compared with that of the node which Sentinel has
+  // promoted.
+  const bool incomparable = position.history.empty() || origin.run_id.starts_with(kRedisRunIdPrefix);
+  const bool succeeded =
+      origin.failed_over && !origin.kept() && incomparable && std::ranges::any_of(answer.history, IsPromotion);
   return expendable || succeeded ? Replacement::kUnrelated : Replacement::kLastCopy;
 }
 

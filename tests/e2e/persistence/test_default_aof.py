@@ -3,6 +3,7 @@
 import os
 import pathlib
 import shutil
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -80,6 +81,7 @@ def test_a_restored_snapshot_replaces_the_aof(make_node: Make, checksum: str) ->
     node.call("FLUSHDB")
     node.call("SET", "mistake", 1)
     assert node.terminate() == 0
+    await_later_file_time(node)
     (node.folder / "dump.rdb").write_bytes(backup[:-20])
     assert check_config(node)[0] == 2 and harness.run(node.command(), check=False).returncode == 2
     assert not set_aside(node)
@@ -90,6 +92,81 @@ def test_a_restored_snapshot_replaces_the_aof(make_node: Make, checksum: str) ->
     node.kill()
     assert node.start().call("DBSIZE") == KEYS + 1
     assert set_aside(node) == ["appendonlydir.replaced"] and (node.folder / "dump.rdb").read_bytes() == backup
+
+
+def await_later_file_time(node: harness.Node) -> None:
+    """File times advance in steps of some milliseconds. This waits until a new file is later than all writes."""
+    now, probe = time.time(), node.folder / "probe"
+    await_that(lambda: probe.write_text("x") and probe.stat().st_mtime > now + 0.002)
+
+
+def test_the_latest_snapshot_can_be_put_back(make_node: Make) -> None:
+    node = unset(make_node).start()
+    write(node)
+    node.call("SAVE")
+    backup = (node.folder / "dump.rdb").read_bytes()
+    for _ in range(2):
+        node.call("FLUSHDB")
+        node.kill()
+        await_later_file_time(node)
+        (node.folder / "dump.rdb").write_bytes(backup)
+        assert node.start().call("DBSIZE") == KEYS
+
+
+def test_a_backup_into_the_directory_is_not_a_restore(make_node: Make) -> None:
+    node = unset(make_node).start()
+    write(node)
+    harness.run(["redis-cli", "-p", node.port, "--rdb", node.folder / "dump.rdb"])
+    await_later_file_time(node)
+    write(node, KEYS, "later")
+    node.kill()
+    assert node.start().call("DBSIZE") == 2 * KEYS
+
+
+@pytest.mark.parametrize("copy", [shutil.copy, shutil.copy2], ids=["new-times", "same-times"])
+def test_a_backup_of_both_files_is_restored_whole(make_node: Make, tmp_path: pathlib.Path, copy: Any) -> None:
+    node, backup = unset(make_node).start(), tmp_path / "backup"
+    node.call("SAVE")
+    write(node)
+    node.kill()
+    shutil.copytree(node.folder, backup)
+    node.start().call("FLUSHDB")
+    assert node.terminate() == 0
+    shutil.rmtree(node.folder / "appendonlydir")
+    # A copy of the list is recognized by a time that is at least a second late.
+    listed = (backup / "appendonlydir" / "dump.rdb.checksums").stat().st_mtime
+    await_that(lambda: time.time() > listed + 1.1)
+    shutil.copytree(backup / "appendonlydir", node.folder / "appendonlydir", copy_function=copy)
+    await_later_file_time(node)
+    copy(backup / "dump.rdb", node.folder)
+    assert node.start().call("DBSIZE") == KEYS
+
+
+def test_a_snapshot_is_loaded_together_with_another_layout(make_node: Make) -> None:
+    source = unset(make_node).start()
+    write(source)
+    assert source.terminate() == 0
+    node = unset(make_node, cluster_enabled="yes", storage_shards=2).start()
+    assert node.terminate() == 0
+    await_later_file_time(node)
+    shutil.copy2(source.folder / "dump.rdb", node.folder)
+    node.directives["cluster_enabled"] = "no"
+    del node.directives["storage_shards"]
+    assert node.start().call("DBSIZE") == KEYS
+
+
+def test_an_aof_of_redis_inside_the_own_one_is_refused(make_node: Make) -> None:
+    redis, node = redis_primary.start_primary(make_node, "redis-7.0", appendonly="yes"), unset(make_node).start()
+    write(redis)
+    assert redis.terminate() == 0 and node.terminate() == 0
+    source, target = redis.folder / "appendonlydir", node.folder / "appendonlydir"
+    shutil.copytree(source, target, dirs_exist_ok=True)
+    node.directives["appendonly"] = "yes"
+    assert check_config(node)[0] == 2 and node.launch().wait() == 2 and "move the directory away" in node.log_text()
+    target.rename(node.folder / "away")
+    (node.folder / "dump.rdb").unlink()
+    shutil.copytree(source, target)
+    assert node.start().call("DBSIZE") == KEYS
 
 
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
@@ -210,6 +287,13 @@ def test_config_rewrite_saves_only_a_chosen_setting(make_node: Make) -> None:
     node.wrapper = ["sh", "-c", 'exec "$0" skein.conf "$@"']
     node.start().call("CONFIG", "REWRITE")
     assert "appendonly" not in file.read_text().replace(str(node.folder), "") and "\nsave" not in file.read_text()
+    node.call("CONFIG", "SET", "save", "")
+    node.call("CONFIG", "REWRITE")
+    assert "\nappendonly yes\n" in file.read_text()
+    file.write_text("")
+    node.call("CONFIG", "SET", "appendonly", "yes", "save", "3600 1 300 100 60 10000")
+    node.call("CONFIG", "REWRITE")
+    assert "\nappendonly yes\n" in file.read_text() and "\nsave 3600 1" in file.read_text()
     node.call("CONFIG", "SET", "appendonly", "no")
     node.call("CONFIG", "REWRITE")
     assert "\nappendonly no\n" in file.read_text()
@@ -230,9 +314,10 @@ def test_a_node_without_room_for_its_first_aof_starts_and_says_so(make_node: Mak
     node.start()
     await_that(lambda: node.call("SET", "large", os.urandom(8 << 20)))
     assert node.terminate() == 0
-    (small_disk / "filler").write_bytes(bytes(20 << 20))
+    (small_disk / "filler").write_bytes(bytes(10 << 20))
     del node.directives["appendonly"]
     assert setting(node.start(), "appendonly") == "no" and node.call("DBSIZE") == 1
+    assert node.call("SAVE") == b"OK"
     advice = "CONFIG SET appendonly yes"
     await_that(lambda: advice in repr(node.call("CLUSTER", "DOCTOR")))
     (small_disk / "filler").unlink()

@@ -252,7 +252,7 @@ def test_log_is_rewritten_by_growth(make_node):
 @pytest.mark.parametrize("way", ("SIGTERM", "SHUTDOWN", "SHUTDOWN SAVE", "SHUTDOWN NOSAVE"))
 @pytest.mark.core
 def test_stop_saves_if_there_are_save_points(make_node, way):
-    node = make_node(cluster_enabled="no", save="" if way == "SHUTDOWN SAVE" else "3600 1").start()
+    node = make_node(cluster_enabled="no", appendonly="no", save="" if way == "SHUTDOWN SAVE" else "3600 1").start()
     node.call("SET", "a", "1")
     if way == "SIGTERM":
         assert node.terminate() == 0

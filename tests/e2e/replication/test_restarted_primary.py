@@ -521,6 +521,17 @@ def test_sentinel_replaces_a_copy_only_if_the_successor_has_lost_nothing(make_no
         await_refusal(node, KEYS + 1) if emptied else await_following(node, successor, KEYS + 5)
 
 
+def test_a_replica_of_redis_follows_the_sibling_that_sentinel_has_promoted(make_node: Make) -> None:
+    primary = redis_primary.start_primary(make_node, "redis-7.0", **AOF)
+    replica, successor = replica_of(make_node, primary, AOF), make_node(**AOF).start()
+    follow(successor, primary)
+    await_following(successor, primary, KEYS)
+    successor.call("REPLICAOF", "NO", "ONE")
+    write(successor, 5, "later")
+    repoint_as_sentinel(replica, successor)
+    await_following(replica, successor, KEYS + 5)
+
+
 def test_a_holder_is_not_erased_by_a_sibling_without_persistence(make_node: Make) -> None:
     primary, sibling = make_node(**SNAPSHOTS).start(), make_node(**TRANSIENT).start()
     replica = replica_of(make_node, primary)
