@@ -18,10 +18,11 @@ namespace {
 
 std::string DumpPath(const DataSetOptions& options) { return JoinPath(options.dir, options.save.rdb_name); }
 
-// Whether a foreign RDB file has appeared after the last write to the log. An earlier one is a backup or a leftover.
-bool IsRestore(const DataSetOptions& options, const FoundLog& log) {
-  const UnixMillis placed = FileSystemOf(options)->ChangedAt(DumpPath(options));
-  return placed == 0 || placed >= (log.off != 0 ? log.off : log.latest);
+absl::Status MayBeRestore(const DataSetOptions& options) {
+  return absl::FailedPreconditionError(
+      DumpPath(options) + ": may have been restored, but lacks writes that are in " + AppendDir(options) +
+      "; to load the snapshot, move that directory away, and to keep the writes, move the snapshot away" +
+      SeeRunbook("switched-off"));
 }
 
 // An RDB file tells in whole seconds when it was saved. If that is the second in which the log ended, the file system
@@ -105,11 +106,12 @@ FoundLog FoundIn(const Manifest& manifest, const std::vector<ShardRecovery>& fou
 absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log,
                               const std::vector<std::unique_ptr<Shard>>* shards) {
   const Verdict alone{.newest = Newest::kLog, .dump_in_log = true};
-  const absl::StatusOr<SnapshotOrigin> origin = KnownSnapshots(options).Origin();
-  if (!origin.ok()) return origin.status();
-  const bool foreign = *origin == SnapshotOrigin::kForeign && options.aof_implied;
-  if (foreign && (log.read || log.off != 0) && IsRestore(options, log)) return Verdict{.newest = Newest::kDump};
   const absl::StatusOr<std::optional<DumpHead>> dump = FindDump(options);
+  const absl::StatusOr<SnapshotOrigin> origin = KnownSnapshots(options).Origin(
+      log.off != 0 ? log.off : log.latest, dump.value_or(std::nullopt).value_or(DumpHead()).saved);
+  if (!origin.ok()) return origin.status();
+  const bool may_restore = options.aof_implied && (log.read || log.off != 0);
+  if (may_restore && *origin == SnapshotOrigin::kRestored) return Verdict{.newest = Newest::kDump, .restored = true};
   if (absl::IsDataLoss(dump.status()) || absl::IsUnimplemented(dump.status())) {
     // It cannot be the data of a node whose log was on. Of another it may be all there is.
     return log.off == 0 ? absl::StatusOr<Verdict>(Verdict{}) : OfImportedRdb(DumpPath(options), dump.status());
@@ -119,10 +121,15 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   FoundLog dated = Dated(options, log, **dump);
   dated.knows_dump = *origin == SnapshotOrigin::kOwn;
   Verdict verdict = Judge(dated, Ordered(options, dated, **dump));
-  if (foreign) verdict.dump_in_log = false;  // Somebody has put it there, so it is not overwritten.
+  // Somebody may have put it there, so it is not overwritten.
+  if (may_restore && *origin != SnapshotOrigin::kOwn && *origin != SnapshotOrigin::kUntracked)
+    verdict.dump_in_log = false;
   // A node that saved and ended: the log goes on, so that those who follow it do.
   const bool asks = log.off == 0 && shards != nullptr && !verdict.dump_in_log;
-  return asks && DumpHoldsTheSame(options, *shards) ? alone : verdict;
+  if (asks && DumpHoldsTheSame(options, *shards)) return alone;
+  if (may_restore && *origin == SnapshotOrigin::kDoubtful && verdict.newest == Newest::kLog)
+    return MayBeRestore(options);
+  return verdict;
 }
 
 absl::StatusOr<Ready> MakeReady(const DataSetOptions& options) {
@@ -158,10 +165,9 @@ absl::StatusOr<Ready> TakeDump(const DataSetOptions& options, const Verdict& ver
   if (verdict.newest == Newest::kEach) {
     status = Merge(options, verdict.from_dump);
   } else if (options.append_only) {
-    LOG_IF(WARNING, options.aof_implied &&
-                        KnownSnapshots(options).Origin().value_or(SnapshotOrigin::kOwn) == SnapshotOrigin::kForeign)
-        << DumpPath(options) << ": this node has not written this file, so it replaces the data in "
-        << AppendDir(options) << SeeRunbook("switched-off");
+    LOG_IF(WARNING, verdict.restored) << DumpPath(options)
+                                      << ": this node has not written this file, so it replaces the data in "
+                                      << AppendDir(options) << SeeRunbook("switched-off");
     status = Convert(options, {ImportSource::Kind::kRdb, name, DumpPath(options), {options.append_dir}});
   } else {
     return Ready{.older = {options.append_dir}};

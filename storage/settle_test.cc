@@ -333,7 +333,7 @@ TEST(ImpliedAof, L12_AnInterruptedSaveIsNeverTakenForARestore) {
   PowerCuts cuts(&fs);
   Save(&data);
   std::vector<Disk> disks = cuts.End();
-  for (const Disk& disk : disks) EXPECT_EQ(*KnownSnapshots(Implied(disk.get())).Origin(), SnapshotOrigin::kOwn);
+  for (const Disk& disk : disks) EXPECT_EQ(*KnownSnapshots(Implied(disk.get())).Origin(0, 0), SnapshotOrigin::kOwn);
   ExpectAfterEveryCut(std::move(disks), data.Read());
 }
 

@@ -97,7 +97,7 @@ storage::SaveOptions SaveOptionsOf(const Config& config) {
   options.rewrite_incremental_sync = config.aof_rewrite_incremental_fsync;
   options.rewrite_percentage = config.auto_aof_rewrite_percentage;
   options.rewrite_min_size = config.auto_aof_rewrite_min_size;
-  options.rewrite_to_save_space = config.aof_implied;
+  options.aof_implied = config.aof_implied;
   options.retention.seconds = config.aof_disable_auto_gc ? INT64_MAX : int64_t{config.aof_retention_seconds};
   options.retention.max_bytes = config.aof_retention_max_size;
   options.buffer_limit = config.snapshot_buffer_limit;

@@ -236,9 +236,10 @@ class PosixFileSystem : public FileSystem {
   }
 
   int64_t ChangedAt(const std::string& path) override {
-    struct stat info;
-    if (stat(path.c_str(), &info) != 0) return 0;
-    return int64_t{info.st_ctim.tv_sec} * 1000 + info.st_ctim.tv_nsec / 1'000'000;
+    struct stat target, link;
+    if (stat(path.c_str(), &target) != 0 || lstat(path.c_str(), &link) != 0) return 0;
+    const auto millis = [](const timespec& time) { return int64_t{time.tv_sec} * 1000 + time.tv_nsec / 1'000'000; };
+    return std::max(millis(target.st_ctim), millis(link.st_ctim));
   }
 
   absl::Status Link(const std::string& from, const std::string& to) override {

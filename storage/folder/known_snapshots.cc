@@ -13,6 +13,7 @@ namespace skein::storage {
 namespace {
 
 constexpr std::string_view kKnownSnapshotsHeader = "skein-snapshots 1 ";
+constexpr UnixMillis kFileTimeToleranceMs = 1000;
 
 // Returns the line of a file in the list, or an empty string if the file is missing. The start of an RDB file has the
 // time of the save, and its end has the checksum of all data.
@@ -35,11 +36,10 @@ bool ListsSnapshot(const std::string& list, const std::string& line) { return li
 
 // Whether a list that was modified at that time is the file that the node wrote, or a copy that has kept its time.
 bool HasOriginalTime(const std::string& list, UnixMillis modified) {
-  constexpr UnixMillis kToleranceMs = 1000;
   const size_t start = kKnownSnapshotsHeader.size();
   UnixMillis written = 0;
-  return absl::SimpleAtoi(list.substr(start, list.find('\n') - start), &written) && written > modified - kToleranceMs &&
-         written < modified + kToleranceMs;
+  return absl::SimpleAtoi(list.substr(start, list.find('\n') - start), &written) &&
+         written > modified - kFileTimeToleranceMs && written < modified + kFileTimeToleranceMs;
 }
 
 }  // namespace
@@ -66,23 +66,32 @@ absl::Status KnownSnapshots::Write(const std::string& lines) const {
   return fs_->ReplaceFile(list_path_, absl::StrCat(std::string(kKnownSnapshotsHeader), WallClock(), "\n", lines));
 }
 
-absl::StatusOr<SnapshotOrigin> KnownSnapshots::Origin() const {
+absl::StatusOr<SnapshotOrigin> KnownSnapshots::Origin(UnixMillis last_write, UnixMillis saved) const {
   const absl::StatusOr<std::string> list = Read();
   if (!list.ok()) return list.status();
   if (list->empty()) return SnapshotOrigin::kUntracked;
   const absl::StatusOr<std::string> line = SnapshotLine(fs_, rdb_path_);
   if (!line.ok()) return line.status();
   if (line->empty()) return SnapshotOrigin::kUntracked;
-  // The node writes the list after the RDB file, so a later file has been put back, even if it has the same contents.
   const UnixMillis listed = fs_->ModifiedAt(list_path_), modified = fs_->ModifiedAt(rdb_path_);
-  // A file whose time was in the future when it was listed has not changed since.
-  const bool put_back = modified > listed && modified <= fs_->ChangedAt(rdb_path_) && HasOriginalTime(*list, listed);
-  return ListsSnapshot(*list, *line) && !put_back ? SnapshotOrigin::kOwn : SnapshotOrigin::kForeign;
+  // If the list has been copied without its time, so has the RDB file.
+  const bool times_kept = listed == 0 || HasOriginalTime(*list, listed);
+  const bool rewritten = times_kept && modified > listed && modified >= last_write;
+  const UnixMillis changed = fs_->ChangedAt(rdb_path_);
+  // The latest snapshot may have been put back. A modification time can also have been in the future from the start.
+  if (ListsSnapshot(*list, *line))
+    return rewritten && modified <= changed ? SnapshotOrigin::kDoubtful : SnapshotOrigin::kOwn;
+  // An older snapshot may have been restored while the node was running.
+  if (changed != 0 && changed < last_write)
+    return saved + kFileTimeToleranceMs > listed ? SnapshotOrigin::kStray : SnapshotOrigin::kDoubtful;
+  const bool list_untouched = times_kept && fs_->ChangedAt(list_path_) < listed + kFileTimeToleranceMs;
+  return rewritten || list_untouched ? SnapshotOrigin::kRestored : SnapshotOrigin::kDoubtful;
 }
 
 absl::Status KnownSnapshots::Adopt(bool create) const {
+  if (list_path_.empty() || !fs_->Exists(DirName(list_path_)).value_or(false)) return absl::OkStatus();
   const absl::StatusOr<std::string> list = Read();
-  if (!list.ok() || list_path_.empty() || (list->empty() && !create)) return list.status();
+  if (!list.ok() || (list->empty() && !create)) return list.status();
   const absl::StatusOr<std::string> line = SnapshotLine(fs_, rdb_path_);
   return line.ok() ? Write(*line) : line.status();
 }

@@ -16,7 +16,9 @@ namespace skein::storage {
 enum class SnapshotOrigin : uint8_t {
   kUntracked,  // there is no list, or no RDB file
   kOwn,
-  kForeign,
+  kStray,     // a later snapshot from another program, which was there before the last write to the log
+  kRestored,  // another file, which has appeared since
+  kDoubtful,  // the times of the files fit a restore, but also a copy or a chown of the directory
 };
 
 class KnownSnapshots {
@@ -25,9 +27,10 @@ class KnownSnapshots {
   KnownSnapshots(FileSystem* fs, const std::string& dir, const std::string& aof_dir, const std::string& rdb_name);
   explicit KnownSnapshots(const DataSetOptions& options);
 
-  absl::StatusOr<SnapshotOrigin> Origin() const;
+  // `last_write` is the time at which the log ended, and `saved` the time that the RDB file gives for its data.
+  absl::StatusOr<SnapshotOrigin> Origin(UnixMillis last_write, UnixMillis saved) const;
   // Durably makes the present file, if there is one, the only known snapshot. Without `create`, it only updates a list
-  // that exists.
+  // that exists. Does nothing without an AOF directory.
   absl::Status Adopt(bool create) const;
   // Durably adds the file at `next` to a list that exists. Call it before that file is renamed to the RDB file.
   absl::Status Expect(const std::string& next) const;

@@ -116,7 +116,7 @@ absl::StatusOr<std::optional<Manifest>> LoadManifestFrom(const std::string& dir,
 }
 
 DataSetOptions ToleratingLayout(DataSetOptions options) {
-  if (!options.aof_implied) return options;
+  if (!options.aof_implied || options.cluster_databases != 0) return options;
   options.shards_configured = options.shards_fixed = false;
   const std::optional<Manifest> found = ReadManifest(AppendDir(options), options).value_or(std::nullopt);
   if (found.has_value()) options.databases = std::max(options.databases, found->databases);

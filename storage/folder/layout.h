@@ -41,7 +41,8 @@ absl::StatusOr<std::optional<Manifest>> LoadManifest(const DataSetOptions& optio
 
 // The same for the folder `dir`, whatever the options call it.
 absl::StatusOr<std::optional<Manifest>> LoadManifestFrom(const std::string& dir, const DataSetOptions& options);
-// The options for reading an AOF before it is converted. An implied AOF may have any layout.
+// The options for reading an AOF before it is converted. An implied AOF may have any layout, except in a sharded
+// cluster, whose nodes need the history of their logs to tell which copy is the best.
 DataSetOptions ToleratingLayout(DataSetOptions options);
 // The manifest of `dir`, whether it fits the options or not.
 absl::StatusOr<std::optional<Manifest>> ReadManifest(const std::string& dir, const DataSetOptions& options);

@@ -50,7 +50,7 @@ absl::StatusOr<std::unique_ptr<LogSet>> LogSet::Open(const DataSetOptions& optio
   }
   const size_t count = (*manifest)->shards.size();
   set->store_ = std::make_unique<ManifestStore>(set->fs_, set->dir_, **std::move(manifest));
-  if (count != options.shards) {
+  if (count != options.shards && (!options.aof_implied || options.cluster_databases != 0)) {
     LOG(WARNING) << set->dir_ << ": the data set has " << count << " shards; storage-shards " << options.shards
                  << (options.shards_configured ? "" : " (the default)") << " is ignored";
   }

@@ -42,6 +42,7 @@ struct Verdict {
   std::vector<bool> from_dump = {};  // by shard, with kEach
   // With kLog: the log covers everything in the RDB file, which can therefore be overwritten safely.
   bool dump_in_log = false;
+  bool restored = false;  // With kDump: it wins because somebody has put it there, whatever its age.
   bool operator==(const Verdict&) const = default;
 };
 

@@ -52,7 +52,7 @@ struct SaveOptions {
   bool rewrite_incremental_sync = true;    // aof-rewrite-incremental-fsync
   uint32_t rewrite_percentage = 100;       // auto-aof-rewrite-percentage; 0: never
   uint64_t rewrite_min_size = 64u << 20;   // auto-aof-rewrite-min-size, of a shard's files
-  bool rewrite_to_save_space = false;      // lower that size if the disk has little room
+  bool aof_implied = false;                // see DataSetOptions; a small disk then lowers that size
   uint64_t buffer_limit = 8u << 20;        // snapshot-buffer-limit: unwritten bytes per shard
   uint64_t max_rate = 0;                   // snapshot-max-rate, in bytes per second; 0: no limit
   std::string redis_version = "7.4.0";     // the server version recorded in the files

@@ -112,7 +112,7 @@ absl::Status SaveRun::FinishRdb() {
   KillPoint("rdb.renamed");
   if (absl::Status status = env_.fs->SyncDir(RdbDir()); !status.ok()) return status;
   KillPoint("rdb.folder-synced");
-  return known.Adopt(/*create=*/false);
+  return known.Adopt(plan_.options.aof_implied);
 }
 
 void SaveRun::StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan) {

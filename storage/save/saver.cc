@@ -405,7 +405,7 @@ void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
     // Asked without the lock: the logs have locks of their own.
     ticking_ = true;
     const RetentionPolicy retention = options_.retention;
-    const bool saves_space = options_.rewrite_to_save_space;
+    const bool saves_space = options_.aof_implied;
     lock.unlock();
     logs->ApplyRetention(retention);
     std::vector<uint32_t> poisoned;

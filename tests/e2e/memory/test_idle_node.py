@@ -20,7 +20,7 @@ LOOPS = 2
 @pytest.fixture
 def node(make_node: Callable[..., harness.Node]) -> harness.Node:
     return make_node(cluster_bootstrap="yes", cluster_node_timeout=15000, client_loops=LOOPS, save="3600 1",
-                     bus_io_threads=0).start()
+                     appendonly="no", bus_io_threads=0).start()
 
 
 def wake_ups(node: harness.Node) -> collections.Counter[str]:

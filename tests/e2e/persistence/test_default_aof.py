@@ -72,9 +72,14 @@ def test_a_cache_gets_no_aof_but_keeps_a_live_one(make_node: Make) -> None:
 
 
 @pytest.mark.core
-@pytest.mark.parametrize("checksum", ["yes", "no"])
-def test_a_restored_snapshot_replaces_the_aof(make_node: Make, checksum: str) -> None:
+@pytest.mark.parametrize("checksum, recreated", [("yes", False), ("no", False), ("yes", True)])
+def test_a_restored_snapshot_replaces_the_aof(make_node: Make, checksum: str, recreated: bool) -> None:
     node = unset(make_node, rdbchecksum=checksum).start()
+    if recreated:
+        node.call("CONFIG", "SET", "appendonly", "no")
+        node.call("CONFIG", "SET", "appendonly", "yes")
+        await_that(lambda: "the AOF is now active" in node.log_text())
+        shutil.rmtree(next(node.folder.glob("appendonlydir.replaced-*")))
     write(node)
     node.call("SAVE")
     backup = (node.folder / "dump.rdb").read_bytes()
@@ -100,27 +105,59 @@ def await_later_file_time(node: harness.Node) -> None:
     await_that(lambda: probe.write_text("x") and probe.stat().st_mtime > now + 0.002)
 
 
-def test_the_latest_snapshot_can_be_put_back(make_node: Make) -> None:
+def follow_advice(node: harness.Node, moved: str) -> harness.Node:
+    assert check_config(node)[0] == 2 and node.launch().wait() == 2 and "may have been restored" in node.log_text()
+    (node.folder / moved).rename(node.folder / "away")
+    return node.start()
+
+
+@pytest.mark.parametrize("moved, keys", [("appendonlydir", KEYS), ("dump.rdb", 2 * KEYS)])
+def test_a_copy_of_the_latest_snapshot_needs_a_decision(make_node: Make, moved: str, keys: int) -> None:
+    node = unset(make_node).start()
+    write(node)
+    assert node.terminate() == 0
+    await_later_file_time(node)
+    (node.folder / "dump.rdb").touch()
+    write(node.start(), KEYS, "later")
+    node.kill()
+    await_later_file_time(node)
+    (node.folder / "dump.rdb").touch()
+    assert not set_aside(node) and follow_advice(node, moved).call("DBSIZE") == keys
+
+
+def await_old_list(folder: pathlib.Path) -> None:
+    """A change to the list of known snapshots is recognized only if it comes at least a second after its writing."""
+    listed = (folder / "appendonlydir" / "dump.rdb.checksums").stat().st_mtime
+    await_that(lambda: time.time() > listed + 1.1)
+
+
+def test_a_restore_that_is_followed_by_writes_needs_a_decision(make_node: Make) -> None:
     node = unset(make_node).start()
     write(node)
     node.call("SAVE")
     backup = (node.folder / "dump.rdb").read_bytes()
-    for _ in range(2):
-        node.call("FLUSHDB")
-        node.kill()
-        await_later_file_time(node)
-        (node.folder / "dump.rdb").write_bytes(backup)
-        assert node.start().call("DBSIZE") == KEYS
+    await_old_list(node.folder)
+    node.call("FLUSHDB")
+    node.call("SAVE")
+    (node.folder / "dump.rdb").write_bytes(backup)
+    await_later_file_time(node)
+    write(node, 1, "later")
+    node.kill()
+    assert follow_advice(node, "appendonlydir").call("DBSIZE") == KEYS
 
 
-def test_a_backup_into_the_directory_is_not_a_restore(make_node: Make) -> None:
+@pytest.mark.parametrize("chmod", [False, True])
+def test_a_backup_into_the_directory_is_not_a_restore(make_node: Make, chmod: bool) -> None:
     node = unset(make_node).start()
     write(node)
     harness.run(["redis-cli", "-p", node.port, "--rdb", node.folder / "dump.rdb"])
     await_later_file_time(node)
     write(node, KEYS, "later")
     node.kill()
-    assert node.start().call("DBSIZE") == 2 * KEYS
+    if chmod:
+        await_old_list(node.folder)
+        harness.run(["chmod", "-R", "g+r", node.folder])
+    assert (follow_advice(node, "dump.rdb") if chmod else node.start()).call("DBSIZE") == 2 * KEYS
 
 
 @pytest.mark.parametrize("copy", [shutil.copy, shutil.copy2], ids=["new-times", "same-times"])
@@ -133,9 +170,7 @@ def test_a_backup_of_both_files_is_restored_whole(make_node: Make, tmp_path: pat
     node.start().call("FLUSHDB")
     assert node.terminate() == 0
     shutil.rmtree(node.folder / "appendonlydir")
-    # A copy of the list is recognized by a time that is at least a second late.
-    listed = (backup / "appendonlydir" / "dump.rdb.checksums").stat().st_mtime
-    await_that(lambda: time.time() > listed + 1.1)
+    await_old_list(backup)
     shutil.copytree(backup / "appendonlydir", node.folder / "appendonlydir", copy_function=copy)
     await_later_file_time(node)
     copy(backup / "dump.rdb", node.folder)
@@ -149,7 +184,8 @@ def test_a_snapshot_is_loaded_together_with_another_layout(make_node: Make) -> N
     node = unset(make_node, cluster_enabled="yes", storage_shards=2).start()
     assert node.terminate() == 0
     await_later_file_time(node)
-    shutil.copy2(source.folder / "dump.rdb", node.folder)
+    (node.folder / "dump.rdb").unlink()
+    (node.folder / "dump.rdb").symlink_to(source.folder / "dump.rdb")
     node.directives["cluster_enabled"] = "no"
     del node.directives["storage_shards"]
     assert node.start().call("DBSIZE") == KEYS
@@ -254,8 +290,7 @@ def test_another_layout_is_converted(make_node: Make) -> None:
     write(node)
     node.kill()
     node.directives["storage_shards"] = 2
-    assert setting(node.start(), "storage-shards") == "2" and node.call("DBSIZE") == KEYS + 1
-    node.kill()
+    assert check_config(node)[0] == 2 and node.launch().wait() == 2 and "manifest=3, config=2" in node.log_text()
     del node.directives["storage_shards"], node.directives["cluster_bootstrap"]
     node.directives["cluster_enabled"] = "no"
     assert check_config(node)[0] == 0 and node.start().call("DBSIZE") == KEYS + 1

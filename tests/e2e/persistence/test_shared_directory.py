@@ -129,7 +129,8 @@ def test_a_server_that_is_renamed_while_it_runs_keeps_its_aof(make: MakeNode, na
 
 
 def test_the_aof_of_a_stopped_server_is_not_taken_over(make: MakeNode) -> None:
-    logged, other = make(appendonly="yes", dbfilename="logged.rdb").start(), make(dbfilename="other.rdb").start()
+    logged = make(appendonly="yes", dbfilename="logged.rdb").start()
+    other = make(appendonly="no", dbfilename="other.rdb").start()
     logged.call("SET", "logged", 1)
     logged.terminate()
     with pytest.raises(resp.Error, match="was written by a server with dbfilename logged.rdb"):
