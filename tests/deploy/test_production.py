@@ -146,8 +146,10 @@ def test_the_production_example(hosts: dict[str, Machine], network: Network, tmp
     assert "NOAUTH" in shell(first, "env -u REDISCLI_AUTH redis-cli $tls GET app:hello")
     console = [*network.enter, "curl", "-sS", "--noproxy", "*", "--cacert", tmp_path / "ca.crt",
                re.findall(r"`(https://\S+)`", PAGE)[0]]
-    assert "log in" in run(*console)
-    assert "<script" in run(*console, "--user", "default:" + (tmp_path / "default.password").read_text().strip())
+    assert "<script" in run(*console)
+    data = [*console[:-1], "--write-out", "%{http_code}", console[-1] + "/cluster.json"]
+    assert run(*data).endswith("401")
+    assert run(*data, "--user", "default:" + (tmp_path / "default.password").read_text().strip()).endswith("200")
     shell(first, BLOCKS["follower"])
     check_archive(first)
     check_monitoring(network, first, tmp_path)
