@@ -74,7 +74,9 @@ class CommandRun::SharedSteps {
     const Prepared& p = batch.commands[i];
     if (i + kAhead < batch.size) shared_.slots().Prefetch(batch.commands[i + kAhead].slot % storage::kSlots);
     lane_ = p.info->keeps_to_keys ? shared_.TryEnter(host) : nullptr;
-    if (lane_ == nullptr || !(lane_->checked().run || (lane_->checked().run = AdmitsRun(executor_, host))) ||
+    if (lane_ == nullptr) return nullptr;
+    if (!lane_->checked().run) lane_->checked().run = AdmitsRun(executor_, host);
+    if (!lane_->checked().run ||
         !AdmitsCommand({.executor = executor_, .host = &host, .slot = p.slot, .lane = lane_}, write))
       return nullptr;
     const bool locked = !p.multiple_keys && !run_.locks_.waiting() && !host.IsObserved(p.slot, p.key->bytes) &&

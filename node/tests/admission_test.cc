@@ -116,8 +116,14 @@ TEST_P(AdmissionRow, StopsAScriptThatReachesAnUndeclaredKey) {
   ASSERT_EQ(client_.Ask({"SET", "a", "1"}), "+OK\r\n");
   // Each script is new, because the node starts a script with all shards once it has needed them.
   SetVerdict(WorkResult::kRefused);
-  EXPECT_THAT(client_.Ask({"EVAL_RO", "return redis.call('GET', ARGV[1])", "1", "b", "a"}),
-              testing::StartsWith("-ERR refused for a test script: "));
+  // A script that finds the lock of the other shard taken starts again, and is then refused before it runs.
+  int attempt = 0;
+  EXPECT_TRUE(Await([&] {
+    const std::string script = "return redis.call('GET', ARGV[1]) -- " + std::to_string(++attempt);
+    const std::string reply = client_.Ask({"EVAL_RO", script, "1", "b", "a"});
+    EXPECT_THAT(reply, testing::StartsWith("-ERR refused for a test"));
+    return reply.starts_with("-ERR refused for a test script: ");
+  }));
   SetVerdict(WorkResult::kNoRoom);
   Send({{"EVAL_RO", "return redis.call('STRLEN', ARGV[1])", "1", "b", "a"}});
   ExpectHeld();
