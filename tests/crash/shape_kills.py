@@ -13,6 +13,7 @@ import replica_kills
 import resp
 from cells import Failure, Node
 from replica_kills import BULK, BULK_SIZE, Pair
+from support.replicas import held_keys
 from support.waits import await_that
 from tool_kills import RANDOM
 
@@ -80,8 +81,8 @@ def _expect_one_or_the_other(pair, own):
     pair.primary.freeze()
     try:
         pair.replica.start()
+        keys = held_keys(pair.replica)  # It refuses DBSIZE while it has another shard's data.
         with pair.replica.client(timeout=30) as client:
-            keys = client.call("DBSIZE")
             shards = int(resp.fields(client.call("INFO", "server"))["storage_shards"])
         if _folders(pair.replica) != ["appendonlydir", "appendonlydir.lock"]:
             raise Failure("a start leaves something behind: %s" % _folders(pair.replica))
