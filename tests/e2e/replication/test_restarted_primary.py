@@ -1,68 +1,24 @@
 """A standalone replica keeps its copy when its primary restarts without writes that the replica has."""
 
 import os
-import pathlib
 import re
 import shutil
-import subprocess
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-import peers
 import resp
 from conftest import skein_only
-from support import harness, redis_primary
+from support import redis_primary
 from support.lost_data import KEYS, await_following, await_status, write
 from support.replicas import caught_up, follow, frozen, held_keys, linked, replication
-from support.waits import await_that, poll_until
+from support.standalone_pairs import (AOF, SNAPSHOTS, TRANSIENT, Make, await_inquiries, await_refusal,
+                                      discard, replica_of, wipe)
+from support.waits import await_that
 
 pytestmark = skein_only
-Make = Callable[..., harness.Node]
-SNAPSHOTS: dict[str, Any] = {"cluster_enabled": "no", "appendonly": "no", "save": "3600 1"}
-AOF: dict[str, Any] = {"cluster_enabled": "no", "appendonly": "yes"}
-TRANSIENT: dict[str, Any] = {"cluster_enabled": "no", "appendonly": "no", "save": ""}
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE", "")
 each_redis = pytest.mark.parametrize("kind", redis_primary.BINARIES)
-
-
-def replica_of(make_node: Make, primary: harness.Node, directives: dict[str, Any] = SNAPSHOTS) -> harness.Node:
-    """Writes KEYS keys, and returns a replica that has them."""
-    replica = make_node(replicaof=("127.0.0.1", primary.port), **directives).start()
-    await_following(replica, primary, 0)
-    write(primary)
-    await_following(replica, primary, KEYS)
-    return replica
-
-
-def wipe(node: harness.Node) -> None:
-    node.kill()
-    shutil.rmtree(node.folder / "appendonlydir", ignore_errors=True)
-    (node.folder / "dump.rdb").unlink(missing_ok=True)
-
-
-def await_refusal(replica: harness.Node, keys: int = KEYS) -> str:
-    status = await_status(replica, "keeps its copy")
-    assert replication(replica)["holds_last_copy"] == "1" and not linked(replica)
-    assert replication(replica)["slave_priority"] == str(2**31 - 1), "Sentinel must prefer any other replica"
-    assert replica.call("DBSIZE") == keys and status in replica.log_text()
-    return status
-
-
-def await_inquiries(primary: harness.Node) -> None:
-    """Waits until the replica has asked the primary again, and has judged the answer."""
-    def connections() -> int:
-        return int(client.call("INFO", "stats").split(b"total_connections_received:")[1].split()[0])
-
-    with primary.client() as client:
-        before = connections()
-        await_that(lambda: connections() >= before + 2)
-
-
-def discard(replica: harness.Node, status: str) -> None:
-    for command in re.findall(r"REPLICAOF \S+ \S+", status.split("To discard")[1]):
-        assert replica.call(*command.split()) == b"OK"
 
 
 @pytest.mark.core
@@ -432,118 +388,6 @@ def test_the_end_of_a_chain_follows_a_restarted_replica_of_redis(make_node: Make
         await_following(last, middle, KEYS + 6)
 
 
-def repoint_as_sentinel(node: harness.Node, primary: harness.Node, named: bool = True) -> None:
-    greeting = ("CLIENT", "SETNAME", "sentinel-0a1b2c3d-cmd") if named else ("PUBLISH", "__sentinel__:hello", "")
-    with node.client() as client:
-        replies = client.pipeline([greeting, ("MULTI",), ("SLAVEOF", "127.0.0.1", primary.port), ("EXEC",)])
-    assert replies[-1] == [b"OK"]
-
-
-@pytest.mark.parametrize("rescued, restarted", [(False, False), (True, False), (True, True)])
-def test_sentinel_does_not_discard_the_last_copy(make_node: Make, rescued: bool, restarted: bool) -> None:
-    primary, sibling = make_node(**SNAPSHOTS).start(), make_node(**SNAPSHOTS).start()
-    replica = replica_of(make_node, primary)
-    wipe(primary)
-    primary.start()
-    await_refusal(replica)
-    if rescued:
-        replica.call("REPLICAOF", "NO", "ONE")
-    else:
-        follow(sibling, primary)
-        sibling.call("REPLICAOF", "NO", "ONE")
-    if restarted:
-        assert replica.terminate() == 0
-        del replica.directives["replicaof"]
-        replica.start()
-    repoint_as_sentinel(replica, primary if rescued else sibling)
-    await_inquiries(primary if rescued else sibling)
-    await_refusal(replica)
-
-
-@pytest.mark.slow
-@pytest.mark.extras
-def test_a_real_sentinel_promotes_the_last_copy_and_never_discards_it(make_node: Make, tmp_path: pathlib.Path) -> None:
-    primary = make_node(**SNAPSHOTS).start()
-    replica = replica_of(make_node, primary)
-    port, file = harness.free_port(), tmp_path / "sentinel.conf"
-    file.write_text("bind 127.0.0.1\nport %d\nsentinel monitor m 127.0.0.1 %d 1\n" % (port, primary.port))
-
-    def sentinel(*words: str) -> Any:
-        with resp.Client(port) as client:
-            return client.call("SENTINEL", *words)
-
-    with subprocess.Popen([peers.redis(), file, "--sentinel"], cwd=tmp_path, stdout=subprocess.DEVNULL) as running:
-        try:
-            await_that(lambda: len(sentinel("REPLICAS", "m")) == 1)
-            wipe(primary)
-            primary.start()
-            await_refusal(replica)
-            replica.call("REPLICAOF", "NO", "ONE")
-            poll_until(lambda: replication(replica)["role"] == "slave", 60)
-            await_refusal(replica)
-            await_that(lambda: sentinel("FAILOVER", "m") == b"OK")
-            poll_until(lambda: replication(primary)["role"] == "slave", 60)
-            await_following(primary, replica, KEYS)
-        finally:
-            running.kill()
-
-
-def test_a_replica_that_sentinel_has_repointed_still_has_its_copy(make_node: Make) -> None:
-    primary = make_node(**SNAPSHOTS).start()
-    replica, successor = replica_of(make_node, primary), make_node(**SNAPSHOTS).start()
-    successor.kill()
-    repoint_as_sentinel(replica, successor)
-    assert replica.call("DBSIZE") == KEYS and replication(replica)["slave_priority"] == "100"
-    successor.start()
-    await_refusal(replica)
-
-
-@pytest.mark.core
-@pytest.mark.parametrize("directives", [SNAPSHOTS, AOF], ids=["snapshots", "aof"])
-@pytest.mark.parametrize("emptied", [False, True])
-def test_sentinel_replaces_a_copy_only_if_the_successor_has_lost_nothing(make_node: Make, directives: dict[str, Any],
-                                                                         emptied: bool) -> None:
-    primary = make_node(**directives).start()
-    replica, successor = replica_of(make_node, primary, directives), make_node(**directives).start()
-    follow(successor, primary)
-    caught_up(primary, successor)
-    successor.call("REPLICAOF", "NO", "ONE")
-    write(primary, 1, "unreplicated")
-    caught_up(primary, replica)
-    write(successor, 5, "later")
-    assert primary.terminate() == 0
-    primary.start()
-    if emptied:
-        wipe(successor)
-        successor.start()
-    for node in (replica, primary):
-        repoint_as_sentinel(node, successor, named=node is replica)
-        await_refusal(node, KEYS + 1) if emptied else await_following(node, successor, KEYS + 5)
-
-
-def test_a_replica_of_redis_follows_the_sibling_that_sentinel_has_promoted(make_node: Make) -> None:
-    primary = redis_primary.start_primary(make_node, "redis-7.0", **AOF)
-    replica, successor = replica_of(make_node, primary, AOF), make_node(**AOF).start()
-    follow(successor, primary)
-    await_following(successor, primary, KEYS)
-    successor.call("REPLICAOF", "NO", "ONE")
-    write(successor, 5, "later")
-    repoint_as_sentinel(replica, successor)
-    await_following(replica, successor, KEYS + 5)
-
-
-def test_a_holder_is_not_erased_by_a_sibling_without_persistence(make_node: Make) -> None:
-    primary, sibling = make_node(**SNAPSHOTS).start(), make_node(**TRANSIENT).start()
-    replica = replica_of(make_node, primary)
-    wipe(primary)
-    primary.start()
-    await_refusal(replica)
-    primary.kill()
-    assert replica.terminate() == 0
-    repoint_as_sentinel(replica.start(), sibling)
-    await_refusal(replica)
-
-
 @pytest.mark.parametrize("remedy", ["edit", "keep", "discard"])
 def test_a_repointed_replica_neither_serves_nor_loses_its_copy_after_a_restart(make_node: Make, remedy: str) -> None:
     first, second, third = (make_node(**SNAPSHOTS).start() for _ in range(3))
@@ -594,21 +438,6 @@ def test_promoting_an_outdated_node_again_does_not_erase_its_replica(make_node: 
     promoted.kill()
     promoted.start().call("REPLICAOF", "NO", "ONE")
     await_refusal(replica, KEYS + 5)
-
-
-def test_a_replica_that_refuses_its_primary_disconnects_subscribers_but_sentinel(make_node: Make) -> None:
-    primary = make_node(**SNAPSHOTS).start()
-    replica = replica_of(make_node, primary)
-    wipe(primary)
-    primary.start()
-    await_refusal(replica)
-    with replica.client() as sentinel, replica.client() as subscriber:
-        sentinel.call("CLIENT", "SETNAME", "sentinel-0a1b2c3d-pubsub")
-        sentinel.call("SUBSCRIBE", "__sentinel__:hello")
-        with pytest.raises(ConnectionError):
-            subscriber.call("SUBSCRIBE", "news")
-            subscriber.reply()
-        assert sentinel.call("PING") == [b"pong", b""]
 
 
 @pytest.mark.core
