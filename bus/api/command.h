@@ -89,6 +89,7 @@ struct SettingsCommand {
   bool quorum = false;            // write-commit quorum
   uint32_t min_replicas = 0;      // min-replicas-to-write
   int64_t quorum_timeout_ms = 0;  // as in EngineOptions
+  bool unattended = false;        // as in EngineOptions
 };
 // cluster-primaries, cluster-replicas, cluster-auto-balance and cluster-replace-lost-shards: said after the start, and
 // when they change.

@@ -82,6 +82,8 @@ struct EngineOptions {
   bool witness = false;       // cluster-witness; requires form_primaries 0
   bool quorum = false;        // write-commit quorum
   uint32_t min_replicas = 0;  // min-replicas-to-write
+  // write-commit in-sync: a governed shard does not wait for an operator, and accepts what tools for Redis send.
+  bool unattended = false;
   // cluster-quorum-timeout; 0: silence is judged by the node timeout alone.
   int64_t quorum_timeout_ms = 0;
   // Up to so many members, or voters, everything is looked at in each step; of more, what a step has not changed waits

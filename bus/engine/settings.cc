@@ -46,6 +46,7 @@ void EngineSettings::On(uint64_t request, const SettingsCommand& c) {
   options_.min_replicas = c.min_replicas;
   options_.quorum_timeout_ms = c.quorum_timeout_ms;
   options_.quorum = c.quorum;
+  options_.unattended = c.unattended;
   options_.allow_replica_migration = c.allow_replica_migration;
   dirty_.check_state = dirty_.lease = true;
   dirty_.Resample();

@@ -54,6 +54,7 @@ struct BusOptions {
   uint32_t replica_validity_factor = 10, migration_barrier = 1;  // as in EngineOptions
   bool allow_replica_migration = true;
   bool quorum = false;              // write-commit quorum
+  bool unattended = false;          // see EngineOptions
   uint32_t min_replicas = 0;        // min-replicas-to-write
   bool restored = false;            // the data directory shows that the state file may be outdated
   std::string announce_human_name;  // cluster-announce-human-nodename

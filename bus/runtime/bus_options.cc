@@ -76,6 +76,7 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.migration_barrier = options.migration_barrier;
   engine.allow_replica_migration = options.allow_replica_migration;
   engine.quorum = options.quorum;
+  engine.unattended = options.unattended;
   engine.min_replicas = options.min_replicas;
   engine.quorum_timeout_ms = options.quorum_timeout_ms;
   engine.name = options.announce_human_name;

@@ -245,27 +245,22 @@ bool Allows(std::string_view who, std::string_view address) {
 }
 
 absl::Status CheckCombinations(const Config& c) {
-  if (c.write_commit == WriteCommit::kQuorum && !c.appendonly) {
-    return BadConfig(
-        "'write-commit quorum' with 'appendonly no': every copy must be on disk; set 'appendonly yes', or "
-        "use 'write-commit quorum-memory'");
+  const CommitMode& mode = ModeOf(c);
+  if (mode.needs_aof && !c.appendonly) {
+    return BadConfig(Cat("'write-commit ", mode.name, "' with 'appendonly no': this mode requires the AOF; set ",
+                         "'appendonly yes'", mode.governed ? ", or use 'write-commit in-sync'" : ""));
   }
-  if (WantsQuorum(c) && !c.cluster_enabled) {
+  if (mode.governed && !c.cluster_enabled) {
     return BadConfig(
-        Cat("'write-commit ", c.write_commit == WriteCommit::kQuorum ? "quorum" : "quorum-memory",
+        Cat("'write-commit ", mode.name,
             "' with 'cluster-enabled no': the voters are cluster nodes; set 'cluster-enabled yes' "
             "(with 'cluster-sharding no' for clients without cluster support), or use 'write-commit replica'"));
   }
-  if (c.write_commit == WriteCommit::kQuorum && c.cluster_replace_lost_shards) {
+  if (mode.governed && mode.always_syncs && c.cluster_replace_lost_shards) {
     return BadConfig(
-        "'write-commit quorum' with 'cluster-replace-lost-shards yes': only an operator may give up acknowledged "
-        "writes; set 'cluster-replace-lost-shards no', and use CLUSTER REPLACE-LOST-SHARDS when a shard is lost");
-  }
-  if (c.write_commit == WriteCommit::kDisk && !c.appendonly) {
-    return BadConfig("'write-commit disk' with 'appendonly no': nothing would ever be durable; set 'appendonly yes'");
-  }
-  if (c.write_commit == WriteCommit::kReplica && !c.appendonly) {
-    return BadConfig("'write-commit replica' with 'appendonly no': this mode requires the AOF; set 'appendonly yes'");
+        Cat("'write-commit ", mode.name,
+            "' with 'cluster-replace-lost-shards yes': only an operator may give up acknowledged writes; "
+            "set 'cluster-replace-lost-shards no', and use CLUSTER REPLACE-LOST-SHARDS when a shard is lost"));
   }
   if (c.cluster_witness && !c.cluster_enabled) {
     return BadConfig(
@@ -296,7 +291,7 @@ uint32_t ShardCount(const Config& c) {
   if (c.storage_shards != 0) return c.storage_shards;
   // Each storage shard writes and syncs its own log.
   constexpr uint32_t kMostDefaultShards = 4;
-  return EffectiveCommit(c) == WriteCommit::kDisk ? 1 : std::min(LoopCount(c), kMostDefaultShards);
+  return SyncsEachWrite(c) ? 1 : std::min(LoopCount(c), kMostDefaultShards);
 }
 
 uint16_t BusPort(const Config& c) {
@@ -307,20 +302,11 @@ std::string EffectiveSave(const Config& c) {
   return c.save.value_or(c.appendonly && !c.aof_implied ? "" : kDefaultSave);
 }
 
-WriteCommit EffectiveCommit(const Config& c) {
-  return c.appendonly && EffectiveFsync(c) == storage::AppendFsync::kAlways ? WriteCommit::kDisk : WriteCommit::kMemory;
-}
+bool SyncsEachWrite(const Config& c) { return c.appendonly && EffectiveFsync(c) == storage::AppendFsync::kAlways; }
 
 storage::AppendFsync EffectiveFsync(const Config& c) {
-  const bool always = c.write_commit == WriteCommit::kDisk || c.write_commit == WriteCommit::kQuorum;
-  return always ? storage::AppendFsync::kAlways : c.appendfsync;
+  return ModeOf(c).always_syncs ? storage::AppendFsync::kAlways : c.appendfsync;
 }
-
-bool WantsQuorum(const Config& c) {
-  return c.write_commit == WriteCommit::kQuorum || c.write_commit == WriteCommit::kQuorumMemory;
-}
-
-bool WaitsForReplicas(const Config& c) { return c.write_commit == WriteCommit::kReplica || WantsQuorum(c); }
 
 uint32_t MinReplicas(const Config& c) { return c.min_replicas_max_lag != 0 ? c.min_replicas_to_write : 0; }
 

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "node/config/commit_modes.h"
 #include "node/config/config.h"
 #include "storage/log/log.h"
 
@@ -54,12 +55,8 @@ inline bool NeverPromoted(const Config& config) {
 uint16_t BusPort(const Config& config);
 // The save points: save, or what holds where it was not said.
 std::string EffectiveSave(const Config& config);
-// What a reply waits for here, disk or memory: `appendfsync always` implies disk.
-WriteCommit EffectiveCommit(const Config& config);
-// write-commit quorum or quorum-memory.
-bool WantsQuorum(const Config& config);
-// write-commit replica; also the quorum modes, which behave like it until the node's group is governed.
-bool WaitsForReplicas(const Config& config);
+// Whether a reply waits until the log is synced.
+bool SyncsEachWrite(const Config& config);
 // min-replicas-to-write, or 0 if min-replicas-max-lag disables it.
 uint32_t MinReplicas(const Config& config);
 // How the log is synced: write-commit disk and quorum sync as always does.

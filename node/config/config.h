@@ -23,7 +23,8 @@
 
 namespace skein::node {
 
-enum class WriteCommit : uint8_t { kMemory, kDisk, kQuorum, kReplica, kQuorumMemory };
+// See commit_modes.h.
+enum class WriteCommit : uint8_t { kMemory, kDisk, kQuorum, kReplica, kQuorumMemory, kInSync };
 enum class QuorumReads : uint8_t { kLinearizable, kLocal };
 
 struct OutputLimit {  // client-output-buffer-limit <class> <hard> <soft> <seconds>

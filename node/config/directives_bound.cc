@@ -1,7 +1,9 @@
 // The directives that set a field of Config.
+#include <algorithm>
 #include <array>
 
 #include "bus/state/limits.h"
+#include "node/config/commit_modes.h"
 #include "node/config/custom_syntax.h"
 #include "node/config/directives.h"
 #include "node/config/text.h"
@@ -57,7 +59,11 @@ Words FormatNamed(const Config& config) {
 }
 
 constexpr std::array<std::string_view, 3> kFsyncNames = {"always", "everysec", "no"};
-constexpr std::array<std::string_view, 5> kCommitNames = {"memory", "disk", "quorum", "replica", "quorum-memory"};
+constexpr auto kCommitNames = [] {
+  std::array<std::string_view, kCommitModes.size()> names;
+  std::ranges::transform(kCommitModes, names.begin(), &CommitMode::name);
+  return names;
+}();
 constexpr std::array<std::string_view, 2> kQuorumReadsNames = {"linearizable", "local"};
 
 void AddNetwork(std::vector<Directive>* rows) {

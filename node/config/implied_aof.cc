@@ -12,10 +12,6 @@
 namespace skein::node {
 namespace {
 
-bool ModeNeedsAof(const Config& config) {
-  return config.write_commit != WriteCommit::kMemory && config.write_commit != WriteCommit::kQuorumMemory;
-}
-
 bool HasAofDirectory(const Config& config) {
   return storage::RealFileSystem()->Exists(PathOf(config, config.appenddirname)).value_or(true);
 }
@@ -41,7 +37,7 @@ void ApplyAofDefaults(const DirectiveSet& given, Config* config) {
   if (HasAofDirectory(named)) config->appenddirname = named.appenddirname;
   if (config->appendonly_given || config->cluster_witness) return;
   config->appendonly = config->aof_implied =
-      ModeNeedsAof(*config) || !EffectiveSave(*config).empty() || HasLiveAof(*config);
+      ModeOf(*config).needs_aof || !EffectiveSave(*config).empty() || HasLiveAof(*config);
   // Another server records itself as the owner only after it has loaded its data.
   const bool available = OwnsAofDirectory(*config) && storage::CheckLock(DataSetOptionsOf(*config)).ok();
   if (config->aof_implied && !available) config->appenddirname = named.appenddirname;
@@ -56,7 +52,7 @@ absl::Status CheckRoomForFirstAof(const Config& config) {
 }
 
 bool MayStartWithoutAof(const Config& config, const storage::DataSetOptions& options, const absl::Status& error) {
-  return options.aof_implied && storage::IsDiskFull(error) && !ModeNeedsAof(config) && !HasLiveAof(config);
+  return options.aof_implied && storage::IsDiskFull(error) && !ModeOf(config).needs_aof && !HasLiveAof(config);
 }
 
 }  // namespace skein::node

@@ -257,10 +257,10 @@ TEST(Load, WhatFollowsFromTheDirectives) {
   EXPECT_EQ(ShardCount(c), 1u);
   c.port = 7000;
   EXPECT_EQ(BusPort(c), 17000);
-  EXPECT_EQ(EffectiveCommit(c), WriteCommit::kMemory);
+  EXPECT_FALSE(SyncsEachWrite(c));
   c.appendonly = true;
   c.appendfsync = storage::AppendFsync::kAlways;
-  EXPECT_EQ(EffectiveCommit(c), WriteCommit::kDisk);
+  EXPECT_TRUE(SyncsEachWrite(c));
   c.appendfsync = storage::AppendFsync::kNo;
   c.write_commit = WriteCommit::kDisk;
   EXPECT_EQ(EffectiveFsync(c), storage::AppendFsync::kAlways);

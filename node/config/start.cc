@@ -108,7 +108,8 @@ storage::SaveOptions SaveOptionsOf(const Config& config) {
 
 int64_t QuorumTimeoutMs(const Config& config) {
   if (config.cluster_quorum_timeout != 0) return config.cluster_quorum_timeout;
-  return config.cluster_node_timeout == Config().cluster_node_timeout ? bus::kDefaultQuorumTimeoutMs : 0;
+  const bool fixed = ModeOf(config).unattended || config.cluster_node_timeout == Config().cluster_node_timeout;
+  return fixed ? bus::kDefaultQuorumTimeoutMs : 0;
 }
 
 bus::BusOptions BusOptionsOf(const Config& config) {
@@ -149,7 +150,8 @@ bus::BusOptions BusOptionsOf(const Config& config) {
   options.no_failover = NeverPromoted(config);
   options.replica_validity_factor = config.cluster_replica_validity_factor;
   options.migration_barrier = config.cluster_migration_barrier;
-  options.quorum = WantsQuorum(config);
+  options.quorum = ModeOf(config).governed;
+  options.unattended = ModeOf(config).unattended;
   options.min_replicas = MinReplicas(config);
   options.allow_replica_migration = config.cluster_allow_replica_migration;
   options.link_buffer_limit = config.cluster_link_sendbuf_limit;

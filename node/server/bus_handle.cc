@@ -42,8 +42,8 @@ void BusHandle::Reconfigure(const Config& before, const Config& next) const {
   if (b == nullptr) return;
   b->Submit(bus::SettingsCommand{next.cluster_node_timeout, next.cluster_require_full_coverage, NeverPromoted(next),
                                  next.cluster_replica_validity_factor, next.cluster_migration_barrier,
-                                 next.cluster_allow_replica_migration, WantsQuorum(next), MinReplicas(next),
-                                 QuorumTimeoutMs(next)},
+                                 next.cluster_allow_replica_migration, ModeOf(next).governed, MinReplicas(next),
+                                 QuorumTimeoutMs(next), ModeOf(next).unattended},
             [](const bus::OperatorReply&) {});
   if (next.bus_io_threads != before.bus_io_threads) b->SetIoThreads(next.bus_io_threads.value_or(bus::kAutoIoThreads));
   if (next.protected_mode != before.protected_mode) b->SetProtectedMode(next.protected_mode);

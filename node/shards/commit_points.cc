@@ -9,11 +9,11 @@ namespace skein::node {
 // While write-commit quorum is being switched on or off, the directive and the cluster differ. The stricter one counts.
 void CommitPoints::Configure(const Config& config, bool logged) {
   confirms_applied_ = copies_->confirms_applied();
-  uses_memory_logs_ |= confirms_applied_ || config.write_commit == WriteCommit::kQuorumMemory;
-  const bool syncs = EffectiveCommit(config) != WriteCommit::kMemory && (logged || !uses_memory_logs_);
+  uses_memory_logs_ |= confirms_applied_ || ModeOf(config).copy_ends_with_process;
+  const bool syncs = SyncsEachWrite(config) && (logged || !uses_memory_logs_);
   on_disk_ = syncs || (fence_.governed() && !confirms_applied_);
   policy_ = &local_;
-  if (fence_.governed() || WaitsForReplicas(config)) policy_ = &replica_;
+  if (fence_.governed() || ModeOf(config).awaits_replicas) policy_ = &replica_;
   if (fence_.active()) policy_ = &quorum_;
 }
 

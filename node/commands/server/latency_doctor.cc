@@ -50,19 +50,20 @@ std::string AboutDisk(const Config&) {
 }
 
 std::string AboutCommit(const Config& config) {
-  if (config.write_commit == WriteCommit::kQuorum) {
-    return "Replies wait for the in-sync replicas and their disks (write-commit quorum). Check the network between the "
-           "nodes, the disks of the replicas, and their lag in INFO replication.";
+  const CommitMode& mode = ModeOf(config);
+  if (mode.governed && SyncsEachWrite(config)) {
+    return fmt::format(
+        "Replies wait for the in-sync replicas and their disks (write-commit {}). Check the network between the nodes, "
+        "the disks of the replicas, and their lag in INFO replication.",
+        mode.name);
   }
-  if (config.write_commit == WriteCommit::kQuorumMemory) {
-    return "Replies wait for the in-sync replicas (write-commit quorum-memory). Check the network between the nodes, "
-           "and each replica's lag in INFO replication.";
+  if (mode.governed || mode.awaits_replicas) {
+    return fmt::format(
+        "Replies wait for the {}replicas (write-commit {}). Check the network between the nodes, and each replica's "
+        "lag in INFO replication.",
+        mode.governed ? "in-sync " : "", mode.name);
   }
-  if (config.write_commit == WriteCommit::kReplica) {
-    return "Replies to writes wait for the replicas (write-commit replica): check the network between the nodes, and "
-           "each replica's lag in INFO replication.";
-  }
-  if (EffectiveCommit(config) == WriteCommit::kMemory) return {};
+  if (!SyncsEachWrite(config)) return {};
   return "Replies to writes wait for the disk, as appendfsync always or write-commit disk asks for. With appendfsync "
          "everysec and write-commit memory they do not; then a crash of the machine, not of the node alone, may lose "
          "the last second or two.";

@@ -14,7 +14,7 @@ bool MemoryCopy::Load(const storage::DataSetOptions& options, bool quorum) {
   storage::FileSystem* const fs = storage::FileSystemOf(options);
   const WriteCommit setting = node_->config()->write_commit;
   const bool stays = quorum && setting != WriteCommit::kQuorum && storage::IsMarkedInMemory(options);
-  const bool wanted = stays || setting == WriteCommit::kQuorumMemory;
+  const bool wanted = stays || setting == WriteCommit::kQuorumMemory || setting == WriteCommit::kInSync;
   // A copy that stopped as one on disk has all that it confirmed, and may be the last. Tend moves it.
   if (!wanted || (node_->data().logged() && storage::ReadCopyId(fs, storage::AppendDir(options)).ok())) {
     const absl::Status unmarked = storage::MarkInMemory(options, false);
@@ -32,7 +32,8 @@ bool MemoryCopy::Tend(const role::Role& role, bool governed) {
   const ConfigPtr config = node_->config();
   // The AOF may have been disabled just as the ID was being stored.
   const bool lost_aof = used_ && governed && !config->appendonly;
-  if (config->write_commit != WriteCommit::kQuorumMemory && !id_->in_memory() && !lost_aof) {
+  if (config->write_commit != WriteCommit::kQuorumMemory && config->write_commit != WriteCommit::kInSync &&
+      !id_->in_memory() && !lost_aof) {
     sync_.reset();
     emptied_.store(false);
     return false;

@@ -25,7 +25,7 @@ storage::Lsn ExportGate::Limit(const ShardHost& host, storage::Lsn wanted) {
 storage::Lsn ExportGate::Reported(const ShardHost& host) {
   if (!is_primary()) return upstream_[host.index];
   // Under write-commit memory, a record that a replica has is as safe as an acknowledged one.
-  return commits_->awaits_replicas() || EffectiveCommit(loop_->config()) != WriteCommit::kMemory ? Limit(host) : kAll;
+  return commits_->awaits_replicas() || SyncsEachWrite(loop_->config()) ? Limit(host) : kAll;
 }
 
 }  // namespace skein::node
