@@ -86,7 +86,8 @@ std::string AclFilePath(const Config& config) {
   return Cat(config.home.empty() ? config.dir : config.home, "/", config.aclfile);
 }
 
-absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const AclEnvironment& env) {
+absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const AclEnvironment& env,
+                                                    bool* has_default) {
   UserDefinitions users;
   if (!config.aclfile.empty()) {
     if (!config.users.empty()) {
@@ -104,6 +105,7 @@ absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const 
     WarnOfStrayCharacters(Cat("'user ", storage::VisibleExcerpt(name), "'"), words);
   }
   const auto [user, added] = users.try_emplace(std::string(kDefaultUser), ImplicitDefaultUser(config.requirepass, env));
+  if (has_default != nullptr) *has_default = !added;
   LOG_IF(WARNING, !added && !config.requirepass.empty() && user->second.enabled && user->second.nopass)
       << "requirepass has no effect, and clients need no password: the rules of the user 'default' say nopass";
   return users;

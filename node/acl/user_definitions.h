@@ -26,8 +26,10 @@ UserRules ImplicitDefaultUser(const std::string& requirepass, const AclEnvironme
 // A relative name is resolved in the data folder.
 std::string AclFilePath(const Config& config);
 
-// Always includes the default user. An error names the line, and never contains a password.
-absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const AclEnvironment& env);
+// Always includes the default user. `has_default`, unless null, is set to whether a rule defines that user. An error
+// names the line, and never contains a password.
+absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const AclEnvironment& env,
+                                                    bool* has_default = nullptr);
 // Gives the default user of an ACL file the passwords of `current`, if the file defines it. Keeps all other lines.
 absl::Status SaveDefaultPasswords(const std::string& path, const UserRules& current, const AclEnvironment& env);
 

@@ -23,6 +23,8 @@
 
 namespace skein::node {
 
+struct ConfigSource;  // node/config/load.h
+
 // See commit_modes.h.
 enum class WriteCommit : uint8_t { kMemory, kDisk, kQuorum, kReplica, kQuorumMemory, kInSync };
 enum class QuorumReads : uint8_t { kLinearizable, kLocal };
@@ -208,7 +210,7 @@ struct Config {
   uint64_t cluster_link_sendbuf_limit = 0;
   std::vector<std::string> cluster_secret;  // newest first
   std::string cluster_secret_file;
-  bool cluster_shared_state = false;
+  bool cluster_shared_state = false, cluster_shared_state_given = false;
   std::vector<std::string> cluster_local_state;  // user/NAME or setting/NAME
   bool tls_cluster = false;
   std::optional<uint32_t> bus_io_threads;  // none: auto
@@ -261,6 +263,7 @@ struct Config {
   std::vector<std::pair<std::string, std::string>> refusals;
   // One line each, for the log at start: directives that were given and have no effect here, and why.
   std::vector<std::string> notes;
+  std::shared_ptr<const ConfigSource> source;  // null unless LoadConfig has made this configuration
 };
 
 // What CONFIG REWRITE writes: shards 0 where nothing was said.
