@@ -92,7 +92,9 @@ LogWaits::Reached CommitQueue::ReachedOf(uint32_t shard) {
   const storage::Log& log = *this->log(shard);
   // Nothing stays queued for a sync that cannot come. Whoever is woken looks at the log itself.
   const bool never_syncs = points_.uses_memory_logs() && !loop_->config().appendonly;
-  return {.committed = Committed(shard, log), .durable = never_syncs ? UINT64_MAX : log.durable()};
+  return {.committed = Committed(shard, log),
+          .durable = never_syncs ? UINT64_MAX : log.durable(),
+          .written = log.written()};
 }
 
 // ---- Holding and releasing

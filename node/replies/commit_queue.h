@@ -45,6 +45,8 @@ class CommitQueue {
   bool gating() const { return logged_ || (points_.uses_memory_logs() && awaits_replicas()); }
   // See CopyBoard.
   bool confirms_applied() const { return points_.confirms_applied(); }
+  // Whether a record must be synced, and not only written, to be committed.
+  bool on_disk() const { return points_.on_disk(); }
   uint32_t shard_count() const { return shards_.count(); }
   bool awaits_replicas() const { return points_.awaits_replicas(); }
   LogWaits& waits() { return waits_; }

@@ -13,7 +13,7 @@ class LogFollowers {
   // Asks the replicas to acknowledge once they have received or synced the log up to these LSNs (0: no request). The
   // shard need not be a home shard.
   virtual void AskReplicas(uint32_t shard, storage::Lsn received, storage::Lsn durable) = 0;
-  // The log of a home shard has been synced up to the LSN that its replication receiver was waiting for.
+  // The log of a home shard has been written or synced as far as its replication receiver was waiting for.
   virtual void OnDurable(uint32_t shard) = 0;
 
  protected:

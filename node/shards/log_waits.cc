@@ -25,8 +25,8 @@ bool LogWaits::Announce(bool for_disk) {
     const Queues& queues = queues_[shard];
     if (queues.empty()) continue;
     worth_a_look_ = announced_ = true;
-    const storage::Lsn reply = first(queues.replies), disk = first(queues.disk);
-    announce(awaited_[shard].written, for_disk ? kNothing : reply);
+    const storage::Lsn reply = first(queues.replies), disk = first(queues.disk), write = first(queues.writes);
+    announce(awaited_[shard].written, for_disk ? write : std::min(reply, write));
     announce(awaited_[shard].durable, for_disk ? std::min(reply, disk) : disk);
   }
   return worth_a_look_;

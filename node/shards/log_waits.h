@@ -1,5 +1,5 @@
-// One loop's waits for log positions. Replies wait for their commit point; WAITAOF and a replica's acknowledgements
-// wait for fsync. Each shard has one queue of each kind, ordered by LSN.
+// One loop's waits for log positions. Replies wait for their commit point, WAITAOF waits for fsync, and a replica's
+// acknowledgements wait for the write or for fsync. Each shard has one queue of each kind, ordered by LSN.
 //
 // Most replies need only the write at the end of their own loop's iteration. The others are queued here, and the loop
 // checks the logs before it sleeps. It then announces the lowest awaited LSNs of each shard, and checks again. A thread
@@ -25,7 +25,7 @@ class LogWaits {
  public:
   struct Waiter {
     storage::Lsn lsn;
-    uint64_t session_id;  // 0 in the disk queue: the shard's replication receiver
+    uint64_t session_id;  // 0 outside the queue of replies: the shard's replication receiver
     bool wait;            // true for WAITAOF, as opposed to a held reply
     bool operator>(const Waiter& o) const { return lsn > o.lsn; }
   };
@@ -33,11 +33,12 @@ class LogWaits {
   struct Queues {
     Queue replies;  // replies that wait for their commit point
     Queue disk;
-    bool empty() const { return replies.empty() && disk.empty(); }
+    Queue writes;
+    bool empty() const { return replies.empty() && disk.empty() && writes.empty(); }
   };
-  // The positions of a shard's log that release the two queues.
+  // The positions of a shard's log that release the three queues.
   struct Reached {
-    storage::Lsn committed, durable;
+    storage::Lsn committed = 0, durable = 0, written = 0;
   };
 
   // ---- The loop
@@ -49,6 +50,11 @@ class LogWaits {
   }
   void AddDisk(uint32_t shard, storage::Lsn lsn, uint64_t session_id, bool wait) {
     queues_[shard].disk.push({lsn, session_id, wait});
+    worth_a_look_ = true;
+  }
+  // The shard's replication receiver waits until the log has been written to the kernel.
+  void AddWrite(uint32_t shard, storage::Lsn lsn) {
+    queues_[shard].writes.push({lsn, /*session_id=*/0, /*wait=*/false});
     worth_a_look_ = true;
   }
   bool empty() const;
@@ -70,6 +76,7 @@ class LogWaits {
       const Reached reached = reached_of(shard);
       released |= Release(shard, &queues_[shard].replies, reached.committed, go);
       released |= Release(shard, &queues_[shard].disk, reached.durable, go);
+      released |= Release(shard, &queues_[shard].writes, reached.written, go);
     }
     return released;
   }
@@ -89,6 +96,7 @@ class LogWaits {
       const Reached reached = reached_of(shard);
       if (!queues.replies.empty() && queues.replies.top().lsn <= reached.committed) return true;
       if (!queues.disk.empty() && queues.disk.top().lsn <= reached.durable) return true;
+      if (!queues.writes.empty() && queues.writes.top().lsn <= reached.written) return true;
     }
     return false;
   }

@@ -38,6 +38,19 @@ TEST(LogWaits, EachIsLetGoWhenItsLogHasComeSoFar) {
   EXPECT_FALSE(rig.waits.empty());
 }
 
+TEST(LogWaits, AReceiverIsWokenAndReleasedByTheWrite) {
+  Rig rig;
+  rig.waits.AddWrite(1, 100);
+  rig.logs[1] = {.committed = 100, .durable = 0, .written = 99};
+  EXPECT_EQ(rig.Release(), std::vector<uint64_t>{});
+  ASSERT_TRUE(rig.waits.Announce(/*for_disk=*/false));
+  EXPECT_FALSE(rig.waits.OnWritten(1, 99));
+  EXPECT_TRUE(rig.waits.OnWritten(1, 100));
+  rig.logs[1].written = 100;
+  EXPECT_EQ(rig.Release(), std::vector<uint64_t>{0});
+  EXPECT_TRUE(rig.waits.empty());
+}
+
 TEST(LogWaits, WhoIsLetGoMayWaitAgain) {
   Rig rig;
   rig.waits.AddReply(0, 1, 1);

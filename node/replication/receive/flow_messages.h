@@ -184,7 +184,7 @@ struct RoomFound {};
 // Whatever the flow waits for may have happened.
 struct Progress {};
 struct Resume {};
-// A batch of frames has been processed, or more of the log is durable.
+// A batch of frames has been processed, or more of the log is written or durable.
 struct Advanced {};
 
 // See FrameType.
@@ -277,7 +277,7 @@ enum class Io : uint8_t {
   kWatch,    // whether the flow wants input may have changed
   kOpenSpool,
   kResumeLater,   // report Resume in the loop's next turn
-  kAwaitDurable,  // under write-commit quorum, report Advanced later, when the log is durable up to its present end
+  kAwaitDurable,  // in a governed shard, report Advanced later, when the log's present end can be confirmed
 };
 
 // Append and apply the whole records, and report Applied, Rejected or Failed.

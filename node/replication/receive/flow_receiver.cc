@@ -399,20 +399,27 @@ void FlowReceiver::Do(const flow::SyncLog& sync) {
   loop_->commits().waits().AddDisk(host_->index, sync.lsn, /*session_id=*/0, /*wait=*/false);
 }
 
+bool FlowReceiver::ConfirmsUnsynced() const {
+  return machine_.link().upstream.term != 0 && loop_->commits().confirms_applied() && !loop_->commits().on_disk();
+}
+
 AckPayload FlowReceiver::Position() const {
   const Surroundings view(this);
   if (!machine_.Follows(view) || !view.units_complete()) return {};
-  return {machine_.end(), loop_->config().appendonly && !loop_->commits().logged() ? 0 : host_->log()->durable(),
-          machine_.link().upstream.term != 0 && loop_->commits().confirms_applied()};
+  const storage::Log& log = *host_->log();
+  const storage::Lsn durable = loop_->config().appendonly && !loop_->commits().logged() ? 0 : log.durable();
+  if (!ConfirmsUnsynced()) return {machine_.end(), durable};
+  // A confirmed record must survive the end of this process. Without an AOF, every record counts as written.
+  return {std::min(machine_.end(), log.written()), durable, /*in_memory=*/true};
 }
 
 void FlowReceiver::AwaitDurable() {
-  if (machine_.link().upstream.term == 0 || loop_->commits().confirms_applied() ||
-      !machine_.Follows(Surroundings(this)))
-    return;
-  const storage::Lsn end = machine_.end();
-  if (host_->log()->durable() >= end || std::exchange(awaited_, end) == end) return;
-  loop_->commits().waits().AddDisk(host_->index, end, /*session_id=*/0, /*wait=*/false);
+  if (machine_.link().upstream.term == 0 || !machine_.Follows(Surroundings(this))) return;
+  const bool unsynced = ConfirmsUnsynced();
+  const storage::Lsn end = machine_.end(), reached = unsynced ? host_->log()->written() : host_->log()->durable();
+  if (reached >= end || std::exchange(awaited_, end) == end) return;
+  LogWaits& waits = loop_->commits().waits();
+  unsynced ? waits.AddWrite(host_->index, end) : waits.AddDisk(host_->index, end, /*session_id=*/0, /*wait=*/false);
 }
 
 }  // namespace skein::node

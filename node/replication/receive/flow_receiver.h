@@ -43,7 +43,7 @@ class FlowReceiver {
   void Resume() { Handle(flow::Resume{}); }
   // Applies all that has arrived: nothing more will be taken.
   void TakeRest();
-  // The log is durable up to what was asked for.
+  // The log has been written or synced as far as was asked for.
   void OnDurable() { Handle(flow::Advanced{}); }
   // Nothing while there is no connection.
   std::optional<FlowClient> Client() const;
@@ -78,7 +78,9 @@ class FlowReceiver {
 
   // How far this replica is; durable is what a start would find. Nothing unless it follows.
   AckPayload Position() const;
-  // Under write-commit quorum: OnDurable is called when what the log has now is durable.
+  // Whether a record counts for the primary's commit point once it has been written, without a sync.
+  bool ConfirmsUnsynced() const;
+  // In a governed shard, has OnDurable called when the records that the log has now can be confirmed.
   void AwaitDurable();
 
   LoopReplication* const loop_;

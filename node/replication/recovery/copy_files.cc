@@ -143,7 +143,7 @@ bus::CopyReport CopyFiles::Report(bool recovering) const {
       break;
     }
     const storage::Lsn durable = log->durable(), end = node_->ShardEnd(host->index);
-    report.durable.push_back(node_->shards().copies().confirms_applied() ? end : durable);
+    report.durable.push_back(node_->shards().copies().confirms_applied() ? std::min(end, log->written()) : durable);
     report.logs.push_back(TipOf(*log, end));
   }
   return report;

@@ -32,7 +32,7 @@ enum class LogsyncAnswerKind : uint8_t {
 // The LSNs in a kAck or kAsk frame.
 struct AckPayload {
   uint64_t received = 0, durable = 0;
-  bool in_memory = false;  // the copy confirms what it has applied
+  bool in_memory = false;  // the copy confirms records that it has not synced
 
   // Returns the LSN that counts for a quorum commit.
   uint64_t confirmed() const { return in_memory ? received : durable; }
