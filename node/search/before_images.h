@@ -28,6 +28,7 @@ class BeforeImages {
   // Returns the value of a document that existed after `batch`, or null if it has not changed since.
   BeforeImage Find(std::string_view key, uint64_t batch) const;
   bool full() const { return bytes_ >= kMaxBytes; }
+  size_t excess() const { return full() ? bytes_ - kMaxBytes : 0; }
 
   bool HasAnyUpTo(uint64_t batch) const { return !order_.empty() && order_.front().first->first.second <= batch; }
   // Removes a limited number of the images up to `batch`, and returns them so that the caller can free them without the

@@ -1,5 +1,7 @@
 #include "node/search/change_queue.h"
 
+#include <algorithm>
+
 namespace skein::node {
 
 void ChangeBatch::Prepare() {
@@ -38,6 +40,13 @@ void ChangeQueue::Push(const DefinitionPtr& definition, std::span<IndexChange> c
     }
     batch.changes.push_back(std::move(change));
   }
+  while (!largest_.empty() && largest_.back().bytes <= batch.counts.bytes) largest_.pop_back();
+  largest_.push_back({batch.number, batch.counts.bytes});
+}
+
+size_t ChangeQueue::excess(size_t most_bytes) const {
+  const size_t admitted = most_bytes + (largest_.empty() ? 0 : largest_.front().bytes);
+  return pending_.bytes - std::min(pending_.bytes, admitted);
 }
 
 ChangeBatch ChangeQueue::BeginPreparing() {
@@ -49,12 +58,16 @@ ChangeBatch ChangeQueue::BeginPreparing() {
 
 void ChangeQueue::EndPreparing(ChangeBatch batch) {
   preparing_ = false;
+  prepared_bytes_ += batch.counts.bytes;
   prepared_.push_back(std::move(batch));
 }
 
 std::vector<ChangeBatch> ChangeQueue::BeginApplying(uint64_t up_to) {
   std::vector<ChangeBatch> batches;
-  for (; can_apply(up_to); prepared_.pop_front()) batches.push_back(std::move(prepared_.front()));
+  for (; can_apply(up_to); prepared_.pop_front()) {
+    prepared_bytes_ -= prepared_.front().counts.bytes;
+    batches.push_back(std::move(prepared_.front()));
+  }
   return batches;
 }
 
@@ -65,6 +78,7 @@ void ChangeQueue::EndApplying(std::span<const ChangeBatch> batches) {
     pending_.bytes -= batch.counts.bytes;
     pending_.erased_keys -= batch.counts.erased_keys;
   }
+  while (!largest_.empty() && largest_.front().number <= last_applied_) largest_.pop_front();
 }
 
 }  // namespace skein::node

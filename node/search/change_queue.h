@@ -62,9 +62,12 @@ class ChangeQueue {
   // Everything that has been pushed but not yet applied.
   const ChangeCounts& pending() const { return pending_; }
   bool full(size_t most_bytes) const { return pending_.changes >= kMaxChanges || pending_.bytes >= most_bytes; }
+  // The pending bytes beyond `most_bytes`. The largest batch does not count, because a record of any size is admitted.
+  size_t excess(size_t most_bytes) const;
 
-  // One batch at a time is prepared, possibly while earlier ones are applied.
-  bool can_prepare() const { return !preparing_ && !captured_.empty(); }
+  // One batch at a time is prepared, possibly while earlier ones are applied. Prepared documents are larger than their
+  // captures, so only a part of a long queue is prepared.
+  bool can_prepare() const { return !preparing_ && !captured_.empty() && prepared_bytes_ < kMaxBytes; }
   ChangeBatch BeginPreparing();
   void EndPreparing(ChangeBatch batch);
   bool can_apply(uint64_t up_to) const { return !prepared_.empty() && prepared_.front().number <= up_to; }
@@ -72,8 +75,15 @@ class ChangeQueue {
   void EndApplying(std::span<const ChangeBatch> batches);
 
  private:
+  struct BatchSize {
+    uint64_t number;
+    size_t bytes;
+  };
+
   std::deque<ChangeBatch> captured_;
   std::deque<ChangeBatch> prepared_;
+  size_t prepared_bytes_ = 0;
+  std::deque<BatchSize> largest_;  // the pending batches that are larger than all later ones, oldest first
   bool preparing_ = false;
   uint64_t last_pushed_ = 0, last_ended_ = 0, last_applied_ = 0;
   ChangeCounts pending_;

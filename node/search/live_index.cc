@@ -17,6 +17,8 @@ constexpr std::chrono::nanoseconds kShortestMaintenance = std::chrono::microseco
 constexpr std::chrono::nanoseconds kLongestMaintenance = std::chrono::milliseconds(10);
 // How long a running query may delay a transaction or script, and how long it may delay writes.
 constexpr std::chrono::milliseconds kPatienceOfTransactions(10), kPatienceOfWrites(1000);
+// The latter, once a replica has used half of its allowance. At the end of that, its primary's commits would wait.
+constexpr std::chrono::milliseconds kPatienceOfCommits(100);
 
 }  // namespace
 
@@ -124,6 +126,12 @@ void LiveIndex::PublishLoad() {
     bytes -= bytes / statistics_.documents * erased;
   if (bytes != counted_bytes_) environment_.totals->counted_bytes += bytes - std::exchange(counted_bytes_, bytes);
 
+  const uint64_t excess = closed_ ? 0 : queue_.excess(environment_.queue_bytes) + images_.excess();
+  if (const uint64_t before = std::exchange(excess_bytes_, excess); excess != before) {
+    environment_.totals->excess_bytes += excess - before;
+    if (excess < before) environment_.on_room();
+  }
+
   const bool full = !closed_ && (queue_.full(environment_.queue_bytes) || images_.full());
   if (full == overloaded()) return;
   overloaded_.store(full, std::memory_order_relaxed);
@@ -175,7 +183,8 @@ void LiveIndex::RunTask(Task task) {
 // new backfill has found room for them.
 void LiveIndex::Prepare() {
   ChangeBatch batch = queue_.BeginPreparing();
-  const uint64_t needed = AddressSpaceToIndex(queue_.pending().bytes, statistics_.total_bytes);
+  const uint64_t needed =
+      AddressSpaceToIndex(queue_.pending().bytes - queue_.excess(ChangeQueue::kMaxBytes), statistics_.total_bytes);
   bool skipped = false;
   RunUnlocked([&, closed = closed_] {
     if (closed) return batch.changes.clear();
@@ -398,7 +407,9 @@ void LiveIndex::Tick(SearchClock::time_point now) {
   const storage::MutexLock lock(&mutex_);
   jobs_.InterruptOverdue(now);
   if (backfill_.Summary().paused) jobs_.RestartWaiters();
-  if (const auto long_ago = now - kPatienceOfWrites; overloaded() && overloaded_since_ < long_ago) {
+  const bool urgent = environment_.totals->excess_bytes >= environment_.allowance / 2;
+  if (const auto long_ago = now - (urgent ? kPatienceOfCommits : kPatienceOfWrites);
+      overloaded() && overloaded_since_ < long_ago) {
     const bool blocked = queue_.full(environment_.queue_bytes) && phase_.began < long_ago, retained = images_.full();
     jobs_.InterruptIf(SearchJob::Interruption::kDelaysWrites, [&](const JobList::Listed& listed) {
       return (blocked && listed.reading) || (retained && listed.arrived < long_ago);

@@ -31,8 +31,9 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   struct Environment {
     SearchWorkers* workers;
     IndexTotals* totals;
-    std::function<void()> on_room;                             // An overloaded index has caught up.
+    std::function<void()> on_room;                             // An overloaded index has made room.
     std::atomic<size_t> queue_bytes = ChangeQueue::kMaxBytes;  // the current limit of each queue
+    std::atomic<uint64_t> allowance = UINT64_MAX;              // see ReplicaAllowance
   };
   using Ticket = JobList::Ticket;
 
@@ -139,7 +140,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   SearchClock::time_point overloaded_since_ ABSL_GUARDED_BY(mutex_);
   search::IndexStatistics statistics_ ABSL_GUARDED_BY(mutex_);
   std::chrono::nanoseconds indexing_time_ ABSL_GUARDED_BY(mutex_) = {};
-  uint64_t counted_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t counted_bytes_ ABSL_GUARDED_BY(mutex_) = 0, excess_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 using LiveIndexPtr = std::shared_ptr<LiveIndex>;

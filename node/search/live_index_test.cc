@@ -83,7 +83,7 @@ class LiveIndexTest : public testing::Test {
   IndexTotals totals_;
   std::atomic<int> rooms_ = 0;
   SearchWorkers workers_{2};
-  const LiveIndex::Environment environment_{&workers_, &totals_, [this] { ++rooms_; }};
+  LiveIndex::Environment environment_{&workers_, &totals_, [this] { ++rooms_; }};
   storage::Shard shard_{{}, nullptr};
   IndexUpdater updater_{&shard_};
   LiveIndexPtr index_;
@@ -143,6 +143,36 @@ TEST_F(LiveIndexTest, AJobThatRetainsTooMuchIsStoppedAfterASecond) {
   EXPECT_EQ(job->interruption(), SearchJob::Interruption::kDelaysWrites);
   EXPECT_EQ(Documents(), 1u);
   EXPECT_FALSE(index_->overloaded());
+}
+
+TEST_F(LiveIndexTest, TheExcessOmitsTheLargestRecord) {
+  environment_.queue_bytes = 1000;
+  Set("d:1", std::string(500'000, 'x'));
+  EXPECT_TRUE(index_->overloaded());
+  EXPECT_EQ(totals_.excess_bytes, 0u);
+  Set("d:2", std::string(900'000, 'x'));
+  EXPECT_NEAR(static_cast<double>(totals_.excess_bytes), 500'000, 10'000);
+  EXPECT_EQ(Documents(), 2u);
+  EXPECT_EQ(totals_.excess_bytes, 0u);
+  Set("d:1", std::string(400'000, 'y'));
+  Set("d:2", std::string(300'000, 'y'));
+  EXPECT_NEAR(static_cast<double>(totals_.excess_bytes), 300'000, 10'000);
+  index_->Close();
+  EXPECT_EQ(totals_.excess_bytes, 0u);
+}
+
+TEST_F(LiveIndexTest, AJobIsStoppedSoonerWhenTheAllowanceRunsOut) {
+  Set("d:1", std::string(BeforeImages::kMaxBytes + 1000, 'x'), "large");
+  const auto job = std::make_shared<CountingJob>();
+  const auto before = SearchClock::now();
+  index_->Submit(job);
+  Set("d:1", "a");
+  const auto soon = std::min(SearchClock::now() + std::chrono::milliseconds(101), before + std::chrono::seconds(1));
+  index_->Tick(soon);
+  EXPECT_EQ(job->interruption(), SearchJob::Interruption::kNone);
+  environment_.allowance = 2000;
+  index_->Tick(SearchClock::now() + std::chrono::milliseconds(101));
+  EXPECT_EQ(job->interruption(), SearchJob::Interruption::kDelaysWrites);
 }
 
 TEST_F(LiveIndexTest, HiddenSlotsOfAMigrationAreIndexed) {

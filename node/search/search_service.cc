@@ -110,6 +110,7 @@ void SearchService::LimitQueues(const Config& config) {
   const uint64_t room =
       std::min(std::max(FreeBytes(config), config.maxmemory / 8), storage::LastMeasuredAddressSpace() / 8);
   environment_.queue_bytes = std::clamp<uint64_t>(room / kLargestIndexGrowth, kShortestQueue, ChangeQueue::kMaxBytes);
+  environment_.allowance = ReplicaAllowance(config);
 }
 
 IndexUpdater& SearchService::CurrentUpdater(uint32_t shard) {

@@ -89,6 +89,12 @@ ShardFigures ShardHost::published_figures() const {
   return figures_;
 }
 
+bool ShardHost::HasRoomForRecords(uint64_t allowance) const {
+  if (shard()->MayWrite().ok() && !indexes_.any_overloaded()) return true;
+  if (shard()->writes_held() || (log() != nullptr && !log()->MayWrite().ok())) return false;
+  return indexes_.excess_bytes() + shard_count_ * shard()->snapshots().excess_bytes() < allowance;
+}
+
 void ShardHost::Configure(const Config& config, uint64_t version) {
   State& s = state();
   s.config_version = version;

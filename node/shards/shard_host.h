@@ -6,6 +6,7 @@
 #ifndef SKEIN_NODE_SHARDS_SHARD_HOST_H_
 #define SKEIN_NODE_SHARDS_SHARD_HOST_H_
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -36,6 +37,13 @@
 #include "storage/shard/shard.h"
 
 namespace skein::node {
+
+// How many bytes an in-sync replica may hold for work that trails its log, beyond the limits at which a primary makes
+// writes wait. Commits wait for such a replica, so it must not stop taking records at those limits.
+inline uint64_t ReplicaAllowance(const Config& config) {
+  constexpr uint64_t kMostBytes = uint64_t{64} << 20;
+  return config.maxmemory == 0 ? kMostBytes : std::min<uint64_t>(kMostBytes, config.maxmemory / 8);
+}
 
 class ShardHost final : public storage::MutationObserver {
  public:
@@ -155,8 +163,9 @@ class ShardHost final : public storage::MutationObserver {
     lock_.AssertHeld();
     return state_;
   }
-  // Whether the log, any running snapshot and all search indexes can accept more changes.
-  bool HasRoomForRecords() const { return shard()->MayWrite().ok() && !indexes_.any_overloaded(); }
+  // Whether the log, any running snapshot and all search indexes can accept more changes. Together, the node's
+  // snapshots and indexes may exceed their limits by `allowance` bytes.
+  bool HasRoomForRecords(uint64_t allowance = 0) const;
   void Configure(const Config& config, uint64_t version);
   // Makes the lock holder's changes visible to threads without the lock. Returns whether the log has grown.
   bool Publish();

@@ -18,6 +18,7 @@ struct ShardWork;
 struct IndexTotals {
   std::atomic<uint64_t> counted_bytes{0};           // count towards maxmemory
   alignas(64) std::atomic<uint32_t> overloaded{0};  // the number of indexes that accept no further changes
+  std::atomic<uint64_t> excess_bytes{0};            // what those hold beyond the limits of their queues
 };
 
 class ShardIndexes {
@@ -31,6 +32,8 @@ class ShardIndexes {
   uint64_t counted_bytes() const { return totals_.counted_bytes.load(std::memory_order_relaxed); }
   // Whether some writes have to wait for an overloaded index. Loops::NotifyProgress is called when it has caught up.
   bool any_overloaded() const { return totals_.overloaded.load(std::memory_order_relaxed) != 0; }
+  // See ShardHost::HasRoomForRecords. Loops::NotifyProgress is called when it falls.
+  uint64_t excess_bytes() const { return totals_.excess_bytes.load(std::memory_order_relaxed); }
   // Whether this write has to wait for an overloaded index.
   virtual bool HoldsWrite(const ShardWork& work) = 0;
   // Fails if the system might refuse the memory to index this write. The message is the reply to the client.

@@ -9,6 +9,7 @@
 #ifndef SKEIN_STORAGE_SHARD_SNAPSHOT_H_
 #define SKEIN_STORAGE_SHARD_SNAPSHOT_H_
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -37,6 +38,7 @@ class SnapshotBudget {
   // Past the limit: slices stop. Writes that would save a bucket wait (Shard::MayWrite) once it is twice the limit.
   bool full() const { return bytes() >= limit_; }
   bool overfull() const { return bytes() >= 2 * limit_; }
+  uint64_t excess() const { return std::max(bytes(), 2 * limit_) - 2 * limit_; }
   void Add(uint64_t n);
   void Remove(uint64_t n);
 

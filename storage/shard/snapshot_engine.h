@@ -40,6 +40,7 @@ class Snapshot {
   void Keep(std::unique_ptr<Database>* detached);
 
   bool overfull() const { return budget_->overfull(); }
+  uint64_t excess_bytes() const { return budget_->excess(); }
   uint64_t saved_keys() const { return saved_keys_; }
   uint64_t kept_bytes() const;
   // Of those, the detached databases.

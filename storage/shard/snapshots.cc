@@ -105,6 +105,8 @@ uint64_t Snapshots::detached_bytes() const { return snapshot_ == nullptr ? 0 : s
 
 uint64_t Snapshots::buffer_bytes() const { return snapshot_ == nullptr ? 0 : snapshot_->buffer_bytes(); }
 
+uint64_t Snapshots::excess_bytes() const { return running() ? snapshot_->excess_bytes() : 0; }
+
 bool Snapshots::BudgetOverfull() const { return snapshot_->overfull(); }
 
 void Snapshots::Keep(std::unique_ptr<Database>* detached) {

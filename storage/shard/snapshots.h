@@ -64,6 +64,8 @@ class Snapshots {
   uint64_t kept_bytes() const;
   // The size of all chunks that have not been written yet.
   uint64_t buffer_bytes() const;
+  // By how much these exceed the size at which the snapshot is overfull.
+  uint64_t excess_bytes() const;
 
  private:
   struct QueuedSnapshot;

@@ -37,6 +37,11 @@ void RecordIntake::Reset() {
   parallel_.reset();
 }
 
+bool RecordIntake::HasRoom() const {
+  const bool awaited = context_.link->upstream.term != 0;
+  return context_.host->HasRoomForRecords(awaited ? ReplicaAllowance(context_.loop->config()) : 0);
+}
+
 bool RecordIntake::MayAllocate(size_t bytes) {
   const absl::Status room = storage::CheckAllocation(bytes);
   if (!room.ok()) context_.receiver->Handle(flow::Failed{TextOf(room)});
@@ -71,7 +76,7 @@ void RecordIntake::Do(const flow::TakeRecords& take) {
     partial_.reserve(reserved);
   }
   // The log always takes the records of one frame. The next frame waits for room.
-  if (!context_.host->HasRoomForRecords()) context_.receiver->Handle(flow::Blocked{});
+  if (!HasRoom()) context_.receiver->Handle(flow::Blocked{});
 }
 
 storage::ParallelReplay* RecordIntake::ParallelReplayFor(ShardHost& host) {
@@ -160,7 +165,7 @@ void RecordIntake::Do(flow::Records action) {
   ShardHost* const host = context_.host;
   switch (action) {
     case flow::Records::kCheckRoom:
-      if (const ShardGuard guard(context_.loop->locks(), host); !guard || !host->HasRoomForRecords()) return;
+      if (const ShardGuard guard(context_.loop->locks(), host); !guard || !HasRoom()) return;
       return context_.receiver->Handle(flow::RoomFound{});
     case flow::Records::kPollHeld: {
       if (units().Ready(host->index)) ApplyHeld();

@@ -36,6 +36,8 @@ class RecordIntake {
   void Do(flow::Records action);
 
   storage::UnitAssembler& units() const;
+  // Whether the next frame may be taken. Needs the storage shard's lock.
+  bool HasRoom() const;
   // If one of these two returns false, the flow has failed.
   bool MayAllocate(size_t bytes);
   bool Apply(std::string_view records);
