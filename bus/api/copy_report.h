@@ -46,7 +46,8 @@ struct CopyReport {
   std::vector<uint64_t> input = {};
   // The copy is in memory, so `folder` is valid only for this process, and `durable` may hold the applied LSNs.
   bool in_memory = false;
-  bool emptied = false;  // the copy in memory has deleted keys for a full synchronization that failed
+  bool asks_for_promise = false;  // with `probe`: see ReadLease
+  bool emptied = false;           // the copy in memory has deleted keys for a full synchronization that failed
 };
 
 }  // namespace skein::bus

@@ -241,7 +241,10 @@ struct CheckPortEffect {
 // The replica with this copy has answered a probe (CopyReport::probe) of this term over the bus.
 struct ProbeAnsweredEffect {
   uint64_t term, copy, probe;
+  bool promise = false;  // see ReadLease
 };
+// The data plane must give a LeasePromise now, which delays any promotion that follows.
+struct LeasePromiseEffect {};
 // A member has sent a message of bus/catalog.
 struct CatalogEffect {
   std::string from;  // 40 hex digits
@@ -260,7 +263,7 @@ struct StopEffect {
 using Effect =
     std::variant<SendEffect, DialEffect, CloseEffect, PersistEffect, PublishEffect, ReplyEffect, WritableUntilEffect,
                  NoteEffect, PromoteEffect, FreezeWritesEffect, ResolveEffect, DescribeEffect, CheckPortEffect,
-                 ProbeAnsweredEffect, CatalogEffect, TimelineEffect, Fact, StopEffect>;
+                 ProbeAnsweredEffect, LeasePromiseEffect, CatalogEffect, TimelineEffect, Fact, StopEffect>;
 using Effects = std::vector<Effect>;
 
 inline constexpr size_t kVoteRefusals = 12;

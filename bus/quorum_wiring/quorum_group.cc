@@ -164,6 +164,8 @@ void QuorumGroup::Obey() {
   const quorum::ConfigurationPtr configuration = newest();
   if (configuration == nullptr) return;
   if (configuration != recorded_) WriteRecord(*configuration);
+  // The winner of a takeover need not have been a member, so it also waits out what the members may have promised.
+  if (recorded_ != nullptr && configuration->takeovers != recorded_->takeovers) parts_.out->Add(LeasePromiseEffect{});
   recorded_ = configuration;
   intact_.OnConfiguration(configuration, self());
 

@@ -14,6 +14,7 @@ void ReadProbes::OnReport(const CopyReport& report) {
     if (replica == nullptr) continue;
     auto message = std::make_shared<proto::BusMessage>();
     message->mutable_copy_query()->set_probe(sent_ = report.probe);
+    message->mutable_copy_query()->set_asks_for_promise(report.asks_for_promise);
     out_->SendTo(*replica, std::move(message));
     repeat_ms_ = clock_.now() + kRepeatMs;
   }
@@ -28,6 +29,8 @@ void ReadProbes::OnQuery(const Node& from, const proto::CopyQuery& query, const 
   answer->set_copy(status.copy);
   answer->set_follows_term(status.term);
   answer->set_probe(query.probe());
+  answer->set_promise(query.asks_for_promise());
+  if (answer->promise()) out_->Add(LeasePromiseEffect{});
   group_->assertions().OnProbeAnswered(group_->id(), from.id(), *answer);
   out_->SendTo(from, std::move(message));
 }
@@ -35,7 +38,7 @@ void ReadProbes::OnQuery(const Node& from, const proto::CopyQuery& query, const 
 void ReadProbes::OnAnswer(const proto::CopyState& answer) {
   const quorum::Leader* const leader = group_->leader();
   if (leader == nullptr || answer.follows_term() != leader->saved().term || answer.probe() > sent_) return;
-  const ProbeAnsweredEffect effect{answer.follows_term(), answer.copy(), answer.probe()};
+  const ProbeAnsweredEffect effect{answer.follows_term(), answer.copy(), answer.probe(), answer.promise()};
   group_->assertions().OnProbeCounted(effect, *leader);
   out_->Add(effect);
 }

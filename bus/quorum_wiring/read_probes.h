@@ -1,5 +1,6 @@
 // A read waits until the replicas have confirmed that their primary still leads (rule 9). Their loops answer these
 // probes on the flows. The bus repeats a probe that is still open, so that client work on a replica delays no read.
+// On either path, an answer can carry the promise for a read lease.
 #ifndef SKEIN_BUS_QUORUM_WIRING_READ_PROBES_H_
 #define SKEIN_BUS_QUORUM_WIRING_READ_PROBES_H_
 

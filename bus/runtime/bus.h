@@ -129,7 +129,9 @@ struct BusCallbacks {
   // For Pub/Sub. It must outlive the bus. Null: nothing is published, and nobody subscribes.
   Exchange* pubsub = nullptr;
   // A replica has answered a probe over the bus. Must not block.
-  std::function<void(uint64_t term, uint64_t copy, uint64_t probe)> probe_answered = nullptr;
+  std::function<void(uint64_t term, uint64_t copy, uint64_t probe, bool promise)> probe_answered = nullptr;
+  // See LeasePromiseEffect. Must not block.
+  std::function<void()> lease_promise = nullptr;
   // A member has sent a message of bus/catalog. Must not block.
   std::function<void(std::string from, std::string message)> catalog = nullptr;
   // Another process runs as this node, so this one must end at once.

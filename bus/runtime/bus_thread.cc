@@ -391,7 +391,10 @@ class BusThread : public Bus, private LinkHandler {
   }
   void Do(CheckPortEffect& effect) { ports_.Begin(effect, SourceFor(options_.bind, effect.ip), MonotonicMs()); }
   void Do(ProbeAnsweredEffect& effect) {
-    if (callbacks_.probe_answered) callbacks_.probe_answered(effect.term, effect.copy, effect.probe);
+    if (callbacks_.probe_answered) callbacks_.probe_answered(effect.term, effect.copy, effect.probe, effect.promise);
+  }
+  void Do(LeasePromiseEffect&) {
+    if (callbacks_.lease_promise) callbacks_.lease_promise();
   }
   void Do(CatalogEffect& effect) {
     if (callbacks_.catalog) callbacks_.catalog(std::move(effect.from), std::move(effect.message));

@@ -17,6 +17,7 @@ namespace skein::node {
 enum class ClientReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkipThis };
 // SCRIPT DEBUG NO, YES, SYNC; and once the EVAL has come.
 enum class ScriptDebug : uint8_t { kNo, kOnCopies, kOnData, kRunning };
+enum class QuorumReads : uint8_t;  // node/config/config.h
 
 struct PeerAnswers;  // node/api/peer_answers.h
 class Subscriber;    // node/pubsub/registry.h
@@ -55,7 +56,7 @@ struct ClientState {
   uint8_t resp = 2;
   bool authenticated = false;
   bool readonly = false, asking = false, no_evict = false, no_touch = false;
-  std::optional<bool> local_reads;  // CLIENT QUORUM-READS; none: the directive decides
+  std::optional<QuorumReads> quorum_reads;  // CLIENT QUORUM-READS; none: the directive decides
   bool tls = false, ipv6 = false;
   bool sentinel = false;                                    // it came by sentinel-port
   bool proxied = false;                                     // it came by proxy-port

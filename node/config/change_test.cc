@@ -164,6 +164,14 @@ TEST(Change, RewriteKeepsCommentsAndOrder) {
   EXPECT_EQ(*RewriteText(again, "f.conf", config), again);
 }
 
+TEST(Change, RewriteSavesQuorumReadsOnlyIfItWasSet) {
+  Config config = Started();
+  config.write_commit = WriteCommit::kInSync;
+  EXPECT_EQ(RewriteText("", "f.conf", config)->find("quorum-reads"), std::string::npos);
+  ASSERT_TRUE(LoadText("quorum-reads linearizable\n", "f.conf", &config).ok());
+  EXPECT_NE(RewriteText("", "f.conf", config)->find("quorum-reads linearizable"), std::string::npos);
+}
+
 TEST(Change, RewrittenFileMeansTheSame) {
   Config config = Started();
   config.port = 7001;

@@ -25,6 +25,8 @@ struct CommitMode {
   bool always_syncs = false;
   // A restarted node is never in sync, even if it has an AOF.
   bool copy_ends_with_process = false;
+  // The default of `quorum-reads`.
+  QuorumReads reads = QuorumReads::kLinearizable;
 };
 
 // In the order of WriteCommit.
@@ -34,10 +36,17 @@ inline constexpr std::array<CommitMode, 6> kCommitModes = {{
     {.name = "quorum", .governed = true, .awaits_replicas = true, .needs_aof = true, .always_syncs = true},
     {.name = "replica", .awaits_replicas = true, .needs_aof = true},
     {.name = "quorum-memory", .governed = true, .awaits_replicas = true, .copy_ends_with_process = true},
-    {.name = "in-sync", .governed = true, .unattended = true},
+    {.name = "in-sync", .governed = true, .unattended = true, .reads = QuorumReads::kLease},
 }};
 
 inline const CommitMode& ModeOf(const Config& config) { return kCommitModes[static_cast<size_t>(config.write_commit)]; }
+
+// In the order of QuorumReads.
+inline constexpr std::array<std::string_view, 3> kQuorumReadsNames = {"linearizable", "local", "lease"};
+
+inline QuorumReads QuorumReadsOf(const Config& config) {
+  return config.quorum_reads_given ? config.quorum_reads : ModeOf(config).reads;
+}
 
 }  // namespace skein::node
 

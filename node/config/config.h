@@ -27,7 +27,7 @@ struct ConfigSource;  // node/config/load.h
 
 // See commit_modes.h.
 enum class WriteCommit : uint8_t { kMemory, kDisk, kQuorum, kReplica, kQuorumMemory, kInSync };
-enum class QuorumReads : uint8_t { kLinearizable, kLocal };
+enum class QuorumReads : uint8_t { kLinearizable, kLocal, kLease };
 
 struct OutputLimit {  // client-output-buffer-limit <class> <hard> <soft> <seconds>
   uint64_t hard = 0, soft = 0;
@@ -118,7 +118,8 @@ struct Config {
   bool skip_unsupported_keys = false;
   storage::AppendFsync appendfsync = storage::AppendFsync::kEverySec;
   WriteCommit write_commit = WriteCommit::kMemory;
-  QuorumReads quorum_reads = QuorumReads::kLinearizable;
+  QuorumReads quorum_reads = QuorumReads::kLinearizable;  // see QuorumReadsOf
+  bool quorum_reads_given = false;
   bool lazyfree_lazy_user_del = false, lazyfree_lazy_user_flush = false, lazyfree_lazy_expire = false;
   uint64_t hash_max_listpack_entries = 512, hash_max_listpack_value = 64;
   uint64_t set_max_intset_entries = 512, set_max_listpack_entries = 128, set_max_listpack_value = 64;

@@ -64,7 +64,15 @@ constexpr auto kCommitNames = [] {
   std::ranges::transform(kCommitModes, names.begin(), &CommitMode::name);
   return names;
 }();
-constexpr std::array<std::string_view, 2> kQuorumReadsNames = {"linearizable", "local"};
+
+absl::Status ParseQuorumReads(const Words& words, Config* config) {
+  const absl::Status status = ParseNamed<&Config::quorum_reads, kQuorumReadsNames>(words, config);
+  config->quorum_reads_given |= status.ok();
+  return status;
+}
+Words FormatQuorumReads(const Config& config) {
+  return {std::string(kQuorumReadsNames[static_cast<size_t>(QuorumReadsOf(config))])};
+}
 
 void AddNetwork(std::vector<Directive>* rows) {
   rows->insert(
@@ -213,11 +221,15 @@ void AddData(std::vector<Directive>* rows) {
                  "(the replicas have it; like memory if there are none), quorum (it is synced on every in-sync "
                  "copy, so no failover loses it), or quorum-memory (every in-sync copy has applied it, which needs "
                  "no AOF). Set a quorum mode on all nodes."),
-          Custom("quorum-reads", 0, ParseNamed<&Config::quorum_reads, kQuorumReadsNames>,
-                 FormatNamed<&Config::quorum_reads, kQuorumReadsNames>,
-                 "How a primary answers read-only commands under write-commit quorum: linearizable (after a round trip "
-                 "to its replicas), or local (at once, so that a replaced primary can return old data). CLIENT "
-                 "QUORUM-READS overrides it for one connection."),
+          {.name = "quorum-reads",
+           .type = Type::kCustom,
+           .help = "How the primary of a shard with in-sync copies answers read-only commands: lease (at once, while "
+                   "its replicas have promised not to replace it), linearizable (after a round trip to its replicas), "
+                   "or local (at once, so that a replaced primary can return old data). With write-commit in-sync, the "
+                   "default is lease. CLIENT QUORUM-READS overrides it for one connection.",
+           .parse = ParseQuorumReads,
+           .format = FormatQuorumReads,
+           .given = &Config::quorum_reads_given},
           Bool("lazyfree-lazy-user-del", &Config::lazyfree_lazy_user_del, 0,
                "Make DEL free values in the background, like UNLINK."),
           Bool("lazyfree-lazy-user-flush", &Config::lazyfree_lazy_user_flush, 0,

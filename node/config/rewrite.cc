@@ -58,6 +58,7 @@ absl::Status AddMissing(const std::string& name, const Config& config, std::stri
   std::string added;
   for (const Directive& d : Directives()) {
     if (d.Is(Directive::kHidden) && d.name != "user") continue;
+    if (d.type == Directive::Type::kCustom && IsUnset(d, config)) continue;  // other directives imply its value
     const bool newly_set = IsUnset(d, said) && !IsUnset(d, config);
     if (DirectiveValue(d, said) == DirectiveValue(d, config) && !newly_set) continue;
     if (d.name == "dir" && SameFolder(said.dir, config.dir)) continue;  // it was made absolute at start

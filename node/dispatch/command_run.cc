@@ -218,6 +218,7 @@ size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t b
 
 void CommandRun::Record(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end, size_t reply_begin) {
   uint64_t handed_over = 0;
+  CommitQueue::LeaseCheck lease;
   for (size_t i = begin, group_begin = begin; i < end; ++i) {
     const Prepared& p = batch.commands[i];
     const Result& result = results_[i];
@@ -229,7 +230,7 @@ void CommandRun::Record(ClientSession& s, const CommandBatch& batch, size_t begi
     }
     meter_.NoteReply(/*executed=*/true, reply.size());
     meter_.End(s.st, *p.info, batch.argv(i), p.end - p.begin, /*began=*/0);
-    commits_.Hold(s, reply_begin, result.reply_end, result.point);
+    commits_.Hold(s, reply_begin, result.reply_end, result.point, &lease);
     if (result.cycles != 0) batch.CountTime(&meter_, s.st.id, std::exchange(group_begin, i + 1), i + 1, result.cycles);
     handed_over += locks_.shards().at(p.shard).home != loop_.index() ? 1 : 0;
     reply_begin = result.reply_end;

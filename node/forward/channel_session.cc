@@ -73,9 +73,10 @@ void ChannelSession::SetIdentity(const ChannelIdentity& identity) {
   s_.st.no_touch = identity.has(ChannelIdentity::kNoTouch);
   s_.st.no_evict = identity.has(ChannelIdentity::kNoEvict);
   s_.replies_unwanted = identity.muted;
-  s_.st.local_reads.reset();
-  if (identity.has(ChannelIdentity::kLocalReads)) s_.st.local_reads = true;
-  if (identity.has(ChannelIdentity::kLinearizableReads)) s_.st.local_reads = false;
+  const bool local = identity.has(ChannelIdentity::kLocalReads);
+  s_.st.quorum_reads = local ? std::optional(QuorumReads::kLocal) : std::nullopt;
+  if (identity.has(ChannelIdentity::kLinearizableReads))
+    s_.st.quorum_reads = local ? QuorumReads::kLease : QuorumReads::kLinearizable;
   s_.st.asking = identity.has(ChannelIdentity::kAsking);
   if (!identity.has(ChannelIdentity::kWaits)) return;
   // The client's writes may have come through earlier channels.

@@ -72,7 +72,8 @@ struct ChannelIdentity {
     kNoEvict = 8,
     kAsking = 16,  // as if ASKING had been sent
     kWaits = 32,   // WAIT follows, and covers all that the node has written so far
-    // This flag and the next reflect CLIENT QUORUM-READS. If neither is set, the owner's directive decides.
+    // This flag and the next reflect CLIENT QUORUM-READS. If neither is set, the owner's directive decides. Both
+    // together mean LEASE, which an owner that runs 0.5.0 takes as LINEARIZABLE.
     kLocalReads = 64,
     kLinearizableReads = 128,
   };

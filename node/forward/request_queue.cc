@@ -24,11 +24,12 @@ constexpr size_t kMostHeld = size_t{1} << 20;
 
 ChannelIdentity IdentityOf(const ForwardContext& context, const ClientState& client) {
   const UserRules& rules = client.account->rules();
+  const std::optional<QuorumReads> reads = client.quorum_reads;
   const int flags = (rules.nopass ? ChannelIdentity::kNoPassword : 0) |
                     (client.no_touch ? ChannelIdentity::kNoTouch : 0) |
                     (client.no_evict ? ChannelIdentity::kNoEvict : 0) |
-                    (client.local_reads == true ? ChannelIdentity::kLocalReads : 0) |
-                    (client.local_reads == false ? ChannelIdentity::kLinearizableReads : 0);
+                    (reads && reads != QuorumReads::kLinearizable ? ChannelIdentity::kLocalReads : 0) |
+                    (reads && reads != QuorumReads::kLocal ? ChannelIdentity::kLinearizableReads : 0);
   ChannelIdentity identity{client.account->name(),     client.addr, client.name, client.db, client.resp,
                            static_cast<uint8_t>(flags)};
   if (client.login.kind != Login::Kind::kPassword || rules.nopass) return identity;

@@ -13,6 +13,8 @@ class FlowEvents {
   virtual void OnFlowChanged() = 0;
   // A replica has acknowledged records.
   virtual void OnAck() = 0;
+  // This node is about to answer a probe with a promise (bus::LeasePromise).
+  virtual void OnLeasePromise() = 0;
   virtual void OnAnswer(const role::Answered& answer) = 0;
   // The peer has a different number of storage shards or databases.
   virtual void OnOtherShape(const Upstream& peer, DataShape shape) = 0;

@@ -145,7 +145,7 @@ void LoopReplication::Probe() {
     const uint32_t home = node_->LoopOf(0);
     return loop_->PostLater(home, [there = &node_->flows_of(home)] { there->Probe(); });
   }
-  const uint64_t number = node_->shards().copies().NextProbe();
+  const uint64_t number = node_->shards().copies().lease().NextProbe(ReadBootNanos());
   for (const auto& sender : senders_) {
     if (&sender->host() == home_->hosts().front()) sender->Probe(number);
   }

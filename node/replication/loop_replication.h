@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "bus/api/topology.h"
+#include "node/replication/flow_events.h"
 #include "node/replication/host.h"
 #include "node/replication/receive/flow_receiver.h"
 #include "node/replication/receive/local_copy.h"
@@ -20,6 +21,7 @@
 #include "node/replication/send/flow_sender.h"
 #include "node/replication/wire/name_lookup.h"
 #include "node/replies/commit_queue.h"
+#include "node/runtime/timer.h"
 #include "node/shards/home_shards.h"
 #include "node/shards/log_followers.h"
 #include "node/stats/replicated_writes.h"
@@ -73,6 +75,8 @@ class LoopReplication final : public LogFollowers {
   // Asks the replicas whether they still follow this primary. One flow each is enough: a replica ends all its flows
   // before it serves as a primary.
   void Probe();
+  // Makes the role machine tick after this time, in addition to its regular ticks.
+  void WakeRole(uint64_t after_ms) { role_timer_.Start(after_ms); }
   // No connection is served any more: sends what there is, then closes. True: all of it has gone out, or cannot.
   bool Drain();
 
@@ -129,6 +133,7 @@ class LoopReplication final : public LogFollowers {
   ExportGate exports_{loop_, home_, commits_};
   ReplicatedWrites replicated_writes_;
   NameLookup names_;
+  Timer role_timer_{loop_, [this] { events_->OnFlowChanged(); }};
   std::vector<std::unique_ptr<FlowSender>> senders_;
   std::vector<std::unique_ptr<FlowReceiver>> receivers_;
   std::vector<std::unique_ptr<FlowInquiry>> inquiries_;

@@ -58,6 +58,7 @@ class ReplicationService final : public Replication, public FlowEvents {
   void OnElected(uint64_t epoch, bool in_sync) {
     driver_.Post(role::Promote{epoch, role::Promote::Cause::kElection, /*recover=*/!in_sync});
   }
+  void OnLeasePromise() override { driver_.GiveLeasePromise(); }
   void Describe(bus::DataPlane* data_plane);
   void OnConfigChanged();
   // Call before any loop routes commands by this topology.

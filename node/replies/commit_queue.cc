@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "node/api/refusals.h"
+#include "node/config/commit_modes.h"
 #include "storage/base/runbook.h"
 #include "storage/log/spare_space.h"
 
@@ -37,6 +38,7 @@ void CommitQueue::Reset() {
   waits_.Reset(probe_queue() + 1);
   heads_.assign(probe_queue() + 1, QueueHead());
   failures_.assign(shards_.count(), std::string());
+  known_committed_.assign(shards_.count(), 0);
   points_.Reset(shards_.count());
   for (ClientSession* s : connections_->sessions()) {
     CHECK(s->barriers.empty());
@@ -51,6 +53,7 @@ void CommitQueue::Configure() {
   const Config& config = loop_->config();
   logged_ = config.appendonly && node_->data().logged();
   points_.Configure(config, logged_);
+  std::ranges::fill(known_committed_, 0);
   // What waits may have to wait for something else now.
   waits_.LookAgain();
   if (config.appendonly || points_.uses_memory_logs()) return;
@@ -72,6 +75,7 @@ void CommitQueue::OnTopology(const bus::Topology& topology) {
   fail(fence_.Preview(topology));
   const CommitFailure stopped = fence_.Apply(topology, shards_.count());
   points_.Configure(loop_->config(), logged_);
+  std::ranges::fill(known_committed_, 0);
   fail(stopped);
   if (!waits_.empty()) waits_.LookAgain();
 }
@@ -102,21 +106,28 @@ LogWaits::Reached CommitQueue::ReachedOf(uint32_t shard) {
 void CommitQueue::HoldSeveral(ClientSession& s, size_t begin, std::span<const LogPoint> points) {
   // The reply is that of a write even if the storage shard that fails it was only read.
   const bool write = std::ranges::any_of(points, &LogPoint::write);
+  LeaseCheck lease;
   for (LogPoint point : points) {
     point.write = write;
     if (point.wrote != 0) NoteWrite(s, point);
-    if (point.need != 0) AddBarrier(s, begin, s.out.size(), point, /*may_merge=*/false);
+    if (point.need != 0) AddBarrier(s, begin, s.out.size(), point, &lease, /*may_merge=*/false);
   }
 }
 
-bool CommitQueue::NeedsProbe(const ClientSession& s, const LogPoint& point) const {
+bool CommitQueue::NeedsProbe(const ClientSession& s, const LogPoint& point, LeaseCheck* lease) {
   // A record that every copy has taken proves as much as a probe.
   if (!point.fenced || !point.probes || point.wrote != 0) return false;
   // A write that changed nothing, such as SADD of a member, would be lost if this node had been replaced.
-  return !point.read_only || !s.st.local_reads.value_or(loop_->config().quorum_reads == QuorumReads::kLocal);
+  if (!point.read_only) return true;
+  const QuorumReads reads = s.st.quorum_reads.value_or(QuorumReadsOf(loop_->config()));
+  if (reads != QuorumReads::kLease) return reads == QuorumReads::kLinearizable;
+  // The loop's cached clocks may have been read before a pause of this process, and the request sent after it.
+  if (!lease->has_value()) *lease = fence_.CheckLease(ReadBootNanos());
+  return !**lease;
 }
 
-void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, bool may_merge) {
+void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, LeaseCheck* lease,
+                             bool may_merge) {
   if (s.exec != nullptr) [[unlikely]]
     return s.exec->points.push_back({.shard = point.shard,
                                      .write = point.write,
@@ -131,7 +142,8 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
       [[unlikely]]
     return;
   const bool write = point.write;
-  const uint64_t probe = NeedsProbe(s, point) ? fence_.RequestProbe() : 0;
+  const uint64_t probe = NeedsProbe(s, point, lease) ? fence_.RequestProbe() : 0;
+  if (probe == 0 && !write && point.need <= known_committed_[shard] && point.wrote == 0) return;
   const uint64_t from = s.out_base + begin, to = s.out_base + end;
   if (may_merge && !s.barriers.empty()) {
     Barrier& last = s.barriers.back();
@@ -151,9 +163,10 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
   }
   storage::Log* const log = this->log(shard);
   if (log == nullptr) return;
-  if (point.wrote == 0 && probe == 0 && !(point.fenced && fence_.deposed()) && Committed(shard, *log) >= point.need &&
-      !(write && points_.CheckWrite(shard, point.need))) {
-    return;
+  if (point.wrote == 0 && probe == 0 && !(point.fenced && fence_.deposed())) {
+    const storage::Lsn committed = Committed(shard, *log);
+    if (point.fenced && fence_.active()) known_committed_[shard] = committed;
+    if (committed >= point.need && !(write && points_.CheckWrite(shard, point.need))) return;
   }
   Barrier barrier{from, to, point.need, shard, 1, loop_->latest_cycles(), write, point.fenced};
   barrier.probe = probe;

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -30,6 +31,10 @@ class CommitQueue {
  public:
   // Called when the position that a session awaits in WAITAOF is reached, or with an error if it never will be.
   using WaitListener = std::function<void(ClientSession& s, std::string_view error)>;
+
+  // Whether the read lease held, once a reply has had to know. Only replies to commands that had all been received
+  // before it was created may share one.
+  using LeaseCheck = std::optional<bool>;
 
   CommitQueue(EventLoop* loop, Node* node, ShardLocks* locks, HomeShards* home, Connections* connections,
               LogFollowers* followers, ReplyMeter* meter, WaitListener on_wait);
@@ -56,11 +61,14 @@ class CommitQueue {
   storage::Lsn Committed(uint32_t shard, const storage::Log& log) { return points_.Committed(shard, log); }
 
   // Holds the session's latest reply, which starts at `begin` in s.replies(), until `point` is committed.
-  void Hold(ClientSession& s, size_t begin, const LogPoint& point) { Hold(s, begin, s.out.size(), point); }
+  void Hold(ClientSession& s, size_t begin, const LogPoint& point) {
+    LeaseCheck lease;
+    Hold(s, begin, s.out.size(), point, &lease);
+  }
   // The same for a reply that ends at `end`. Replies must be held in their order.
-  void Hold(ClientSession& s, size_t begin, size_t end, const LogPoint& point) {
+  void Hold(ClientSession& s, size_t begin, size_t end, const LogPoint& point, LeaseCheck* lease) {
     if (point.wrote != 0) NoteWrite(s, point);
-    if (point.need != 0) AddBarrier(s, begin, end, point, /*may_merge=*/true);
+    if (point.need != 0) AddBarrier(s, begin, end, point, lease, /*may_merge=*/true);
   }
   void Hold(ClientSession& s, size_t begin, std::span<const LogPoint> points) {
     points.size() == 1 ? Hold(s, begin, points.front()) : HoldSeveral(s, begin, points);
@@ -118,8 +126,8 @@ class CommitQueue {
     s.wrote[point.shard] = point.wrote;
   }
   void HoldSeveral(ClientSession& s, size_t begin, std::span<const LogPoint> points);
-  bool NeedsProbe(const ClientSession& s, const LogPoint& point) const;
-  void AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, bool may_merge);
+  bool NeedsProbe(const ClientSession& s, const LogPoint& point, LeaseCheck* lease);
+  void AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, LeaseCheck* lease, bool may_merge);
   void PushBarrier(ClientSession& s, Barrier barrier);
   // The session's first barrier must be a refusal. Sets that barrier's commit point to that of the last write that the
   // refusal still waits for.
@@ -162,7 +170,9 @@ class CommitQueue {
   CommitPoints points_{&shards_.copies(), [this] { return Inputs(); }};
   TermFence& fence_ = points_.fence();
   std::vector<std::string> failures_;  // by shard
-  CommitFailure failing_;              // during FailUnconfirmed
+  // By shard, a commit point that was reached under the present topology and configuration, while this node led.
+  std::vector<storage::Lsn> known_committed_;
+  CommitFailure failing_;  // during FailUnconfirmed
   bool logged_ = false;
   std::atomic<bool> awaits_acks_{false}, acks_{false}, replies_wait_{false};
   std::vector<QueueHead> heads_;  // by queue

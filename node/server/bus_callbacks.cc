@@ -102,9 +102,10 @@ bus::BusCallbacks MakeBusCallbacks(const BusReceivers& node) {
     node.catalog->Receive(std::move(from), std::move(message));
   };
   callbacks.data_plane = [node](bus::DataPlane* data_plane) { DescribeDataPlane(node, data_plane); };
-  callbacks.probe_answered = [node](uint64_t term, uint64_t copy, uint64_t probe) {
+  callbacks.lease_promise = [node] { node.replication->OnLeasePromise(); };
+  callbacks.probe_answered = [node](uint64_t term, uint64_t copy, uint64_t probe, bool promise) {
     const storage::MutexLock same_data(&node.data->swap_mutex());
-    node.shared->shards.copies().OnProbeAnswer(term, copy, probe);
+    node.shared->shards.copies().OnProbeAnswer(term, copy, probe, promise);
     node.loops->OnAcks(/*on_loop=*/UINT32_MAX);
   };
   return callbacks;

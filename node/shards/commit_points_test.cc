@@ -100,6 +100,29 @@ TEST_F(CommitPolicies, QuorumWaitsForTheSlowestCopy) {
   EXPECT_EQ(Tick(quorum_, 11'001).error, kQuorumOverdue);
 }
 
+TEST_F(CommitPolicies, ALeaseNeedsAPromiseOfEveryAwaitedCopyAndCountsFromTheProbe) {
+  constexpr uint64_t kMs = 1'000'000, kSent = 5000 * kMs;
+  const auto first = Await(1, 0), second = Await(3, 0);
+  EXPECT_FALSE(copies_.lease().AsksForPromise(kSent));
+  EXPECT_FALSE(fence_.CheckLease(kSent));
+  EXPECT_TRUE(fence_.TakeProbeRequest());
+  const uint64_t probe = copies_.lease().NextProbe(kSent);
+  EXPECT_TRUE(copies_.lease().AsksForPromise(probe));
+  first->OnProbeAnswer(probe, /*promise=*/true);
+  second->OnProbeAnswer(probe, /*promise=*/false);
+  EXPECT_FALSE(fence_.CheckLease(kSent + kMs));
+  second->OnProbeAnswer(probe, /*promise=*/true);
+  EXPECT_TRUE(fence_.CheckLease(kSent + 44 * kMs));
+  EXPECT_FALSE(fence_.TakeProbeRequest());
+  EXPECT_TRUE(fence_.CheckLease(kSent + 45 * kMs));
+  EXPECT_TRUE(fence_.TakeProbeRequest());
+  EXPECT_TRUE(fence_.CheckLease(kSent + 89 * kMs));
+  EXPECT_FALSE(fence_.TakeProbeRequest()) << "the renewal is on its way";
+  EXPECT_FALSE(fence_.CheckLease(kSent + 90 * kMs));
+  Await(5, 0);
+  EXPECT_FALSE(fence_.CheckLease(kSent + kMs));
+}
+
 TEST_F(CommitPolicies, QuorumAlsoWaitsForOtherReplicasWhileTooFewAreInSync) {
   Await(1, 80);
   const AckBoard::Seat seat = InStep(40);

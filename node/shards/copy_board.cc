@@ -19,11 +19,12 @@ std::shared_ptr<CopyProgress> CopyBoard::Find(uint64_t term, uint64_t copy, uint
   return progress;
 }
 
-void CopyBoard::OnProbeAnswer(uint64_t term, uint64_t copy, uint64_t probe) {
+void CopyBoard::OnProbeAnswer(uint64_t term, uint64_t copy, uint64_t probe, bool promise) {
   const storage::MutexLock lock(&mutex_);
   for (const Entry& entry : entries_) {
     const std::shared_ptr<CopyProgress> progress = entry.progress.lock();
-    if (progress != nullptr && progress->term == term && progress->copy == copy) progress->OnProbeAnswer(probe);
+    if (progress != nullptr && progress->term == term && progress->copy == copy)
+      progress->OnProbeAnswer(probe, promise);
   }
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "bus/api/copy_report.h"
+#include "bus/api/read_lease.h"
 #include "node/shards/commit_ceiling.h"
 #include "storage/base/mutex.h"
 #include "storage/base/types.h"
@@ -26,14 +27,16 @@ struct CopyProgress {
 
   CopyProgress(uint64_t term, uint64_t copy, uint32_t shards) : term(term), copy(copy), shards(shards) {}
 
-  void OnProbeAnswer(uint64_t number) {
+  void OnProbeAnswer(uint64_t number, bool promise) {
+    for (uint64_t known = promised.load(); promise && known < number;) promised.compare_exchange_weak(known, number);
     for (uint64_t known = probe.load(); known < number;) probe.compare_exchange_weak(known, number);
   }
 
   const uint64_t term, copy;
   std::vector<Shard> shards;
-  std::atomic<uint64_t> probe{0};  // the highest probe that the copy has answered, on any flow or over the bus
-  std::atomic<bool> left{false};   // The replica has announced that it is shutting down.
+  std::atomic<uint64_t> probe{0};     // the highest probe that the copy has answered, on any flow or over the bus
+  std::atomic<uint64_t> promised{0};  // the highest that it has answered with a promise (bus::ReadLease)
+  std::atomic<bool> left{false};      // The replica has announced that it is shutting down.
 };
 
 // Any thread.
@@ -43,11 +46,10 @@ class CopyBoard {
   // passes an empty string.
   std::shared_ptr<CopyProgress> Find(uint64_t term, uint64_t copy, uint32_t shards, const std::string& node_id);
   std::vector<bus::ReplicaReport> Report(int64_t now_ms) const;
-  void OnProbeAnswer(uint64_t term, uint64_t copy, uint64_t probe);
+  void OnProbeAnswer(uint64_t term, uint64_t copy, uint64_t probe, bool promise);
 
-  // Probes are numbered before they are sent, so one with a number above last_probe() has not been sent yet.
-  uint64_t last_probe() const { return last_probe_.load(); }
-  uint64_t NextProbe() { return last_probe_.fetch_add(1) + 1; }
+  bus::ReadLease& lease() { return lease_; }
+  uint64_t last_probe() const { return lease_.last_probe(); }
 
   // Whether this node's own copy confirms what it has applied, instead of what it has synced. The loops pick up a
   // change in CommitSignals::ReviewCommitPoint. The setter returns whether the value has changed.
@@ -66,7 +68,7 @@ class CopyBoard {
   std::vector<Entry> entries_ ABSL_GUARDED_BY(mutex_);
   CommitCeiling ceiling_;
   std::atomic<bool> confirms_applied_{false};
-  alignas(64) std::atomic<uint64_t> last_probe_{0};
+  bus::ReadLease lease_;
 };
 
 }  // namespace skein::node

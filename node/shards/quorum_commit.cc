@@ -50,6 +50,13 @@ uint64_t TermFence::AnsweredProbe() const {
   return answered;
 }
 
+bool TermFence::CheckLease(uint64_t now) {
+  if (awaited_.empty()) return true;
+  probe_wanted_ |= board_->lease().Renew(now);
+  return std::ranges::all_of(awaited_,
+                             [now](const auto& copy) { return bus::ReadLease::Holds(copy->promised.load(), now); });
+}
+
 storage::Lsn QuorumCommit::Confirmed(const CommitInputs& in, uint32_t shard, storage::Lsn local) {
   const storage::Lsn synced = fence_->deposed() ? 0 : std::min(local, fence_->Synced(shard));
   return CountsReplicas(in) ? fallback_->Confirmed(in, shard, synced) : synced;

@@ -39,6 +39,9 @@ class TermFence {
     probe_wanted_ = true;
     return board_->last_probe() + 1;
   }
+  // Whether a read that was received before `now` (ReadBootNanos) needs no probe. Also requests the probe that obtains
+  // or renews the lease.
+  bool CheckLease(uint64_t now);
   // Whether a probe must be sent. Clears the request.
   bool TakeProbeRequest() { return std::exchange(probe_wanted_, false); }
   // The highest probe that every awaited copy has answered.

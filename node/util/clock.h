@@ -15,6 +15,8 @@ inline int64_t ReadClockNanos(clockid_t id) {
 }
 
 inline int64_t ReadMonoMs() { return ReadClockNanos(CLOCK_MONOTONIC) / 1'000'000; }
+// This clock also counts the time for which the host is suspended.
+inline uint64_t ReadBootNanos() { return static_cast<uint64_t>(ReadClockNanos(CLOCK_BOOTTIME)); }
 
 // Cycles since some start, at a steady rate (the invariant TSC); where there is none, nanoseconds.
 inline uint64_t ReadCycles() {

@@ -12,7 +12,7 @@ import terminal
 from toolchain import bazel
 
 MODELS = bazel.ROOT / "tests" / "model"
-QUORUM, ELECTIONS = "model.pml", "elections.pml"
+QUORUM, ELECTIONS, READS = "model.pml", "elections.pml", "read_lease.pml"
 MEMORY_MIB = 3500
 STEP_SECONDS = 1800
 
@@ -64,6 +64,9 @@ SEARCHES = {
     **_without("NODES=3 WRITES=1 CHANGES=2", "NUMBER"),
     **_without("WRITES=1", "SYNC MEMBER FENCE SHRINK GROW CATCHUP COPY RESTART INHERIT DIRTY PROBE"),
     **_without("WRITES=1 MOVE=1", "FREEZE TARGET GIVEN"),
+    "reads": Search("", model=READS),
+    **{"reads-without-" + rule.lower(): Search("", rule, READS)
+       for rule in "PROMISE CLOSED BUS RESTART OLD SENT ALL MARGIN FRESH JOIN LEAVE PLANNED HEIR".split()},
     **_lease("restarts", "NODES=3 ELECTIONS=2 RESTARTS=2 FORCE", "LEASE PROMISE CONSENT HOLD"),
     **_lease("changes", "NODES=3 ELECTIONS=2 CHANGES=3", "RIVAL STALE COMMIT"),
     **_lease("spare", "NODES=4 ELECTIONS=2 CHANGES=1", "SINGLE JOIN"),
@@ -89,7 +92,7 @@ def _tool(folder: str, *words: str) -> str:
 def _search(search: Search) -> tuple[bool, str, str]:
     """Whether the outcome is the expected one, that outcome in words, and the steps that violate an assertion."""
     # Breadth first finds the shortest counterexample. That of NUMBER is too deep for it.
-    shortest = search.model == QUORUM and search.removed not in ("", "NUMBER")
+    shortest = search.model != ELECTIONS and search.removed not in ("", "NUMBER")
     with tempfile.TemporaryDirectory(prefix="skein-model-") as folder:
         shutil.copy(MODELS / search.model, folder)
         _tool(folder, "spin", "-a", *search.macros, search.model)

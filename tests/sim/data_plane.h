@@ -18,6 +18,7 @@ class DataPlane {
   // Fills in the positions, the age of the data and the copies.
   virtual void Report(int n, bus::DataPlaneEvent* event) const = 0;
   virtual void OnProbeAnswered(int n, const bus::ProbeAnsweredEffect& answer) = 0;
+  virtual void GiveLeasePromise(int n) = 0;
 
  protected:
   ~DataPlane() = default;

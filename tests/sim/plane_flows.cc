@@ -121,7 +121,7 @@ void QuorumPlane::Send(int n, int shard) {
   const uint64_t probe = shard == 0 && flow.progress != nullptr ? primary.probe : 0;
   if (end > flow.sent || probe > flow.sent_probe) {
     if (const int64_t at = world_.Arrival(flow.primary, n); at != INT64_MAX) {
-      flow.down.push_back({at, flow.sent = end, flow.sent_probe = probe});
+      flow.down.push_back({at, flow.sent = end, flow.sent_probe = probe, AsksForPromise(flow.primary)});
     }
   }
   if (flow.progress == nullptr || flow.loaded_ms != 0) return;
@@ -135,6 +135,7 @@ void QuorumPlane::Send(int n, int shard) {
     if (flow.up.front().lsn > progress.durable[shard] || flow.up.front().probe > progress.probe) owes_since = -1;
     progress.durable[shard] = std::max(progress.durable[shard], flow.up.front().lsn);
     progress.probe = std::max(progress.probe, flow.up.front().probe);
+    if (flow.up.front().promise) progress.promised = std::max(progress.promised, flow.up.front().probe);
   }
   if (progress.durable[shard] >= end && progress.probe >= probe) {
     owes_since = -1;

@@ -68,7 +68,8 @@ void QuorumPlane::Receiver::Do(const flow::ConnectionEffect& effect) {
   if (const auto* then = std::get_if<flow::Then>(&effect)) {
     Handle(*then);
   } else if (const auto* send = std::get_if<flow::Send>(&effect)) {
-    if (wire_.progress != nullptr) buffers_.output = Frame{0, send->ack ? send->ack->durable : 0, send->probe};
+    const bool promise = send->probe == buffers_.lease_probe;
+    if (wire_.progress != nullptr) buffers_.output = Frame{0, send->ack ? send->ack->durable : 0, send->probe, promise};
     Flush();
   } else if (const auto* action = std::get_if<flow::Io>(&effect)) {
     // Each turn polls the network and the disk, so the other actions need nothing.
@@ -123,6 +124,9 @@ void QuorumPlane::Receiver::Receive(bool pinged) {
     const Frame& frame = wire_.down.front();
     while (buffers_.input_end < frame.lsn) buffers_.input.push_back(source[buffers_.input_end++]);
     buffers_.probe = std::max(buffers_.probe, frame.probe);
+    if (!frame.promise || frame.probe <= buffers_.lease_probe) continue;
+    buffers_.lease_probe = frame.probe;
+    plane_.GiveLeasePromise(n_);
   }
 }
 

@@ -29,7 +29,8 @@ class QuorumPlane::Receiver final : private flow::View {
   struct Buffers {
     std::vector<Record> input;  // ends at `input_end`
     size_t input_end = 0;
-    uint64_t probe = 0;  // follows the input
+    uint64_t probe = 0;        // follows the input
+    uint64_t lease_probe = 0;  // the last probe that has asked for a promise
     std::vector<Record> held;
     std::optional<Frame> output;
     bool spools = false;

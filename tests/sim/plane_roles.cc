@@ -53,6 +53,7 @@ void QuorumPlane::Start(int n, const proto::NodeState* state) {
   const bus::Begins begins = serves ? bus::Begins::kPrimary : bus::BeginsAs(*state);
   nodes_[n].machine =
       std::make_unique<role::RoleMachine>(begins != bus::Begins::kPrimary, begins == bus::Begins::kPrimaryWithReplicas);
+  GiveLeasePromise(n);
 }
 
 void QuorumPlane::Promote(int n, const bus::PromoteEffect& effect) {
@@ -63,7 +64,7 @@ void QuorumPlane::Promote(int n, const bus::PromoteEffect& effect) {
 
 void QuorumPlane::Handle(int n, const role::Event& event) {
   const Copy copy(&nodes_[n]);
-  role::Step step{world_.clock(n), {world_.node_timeout_ms()}, &copy};
+  role::Step step{world_.clock(n), {world_.node_timeout_ms()}, &copy, nodes_[n].promise->until_ms()};
   nodes_[n].machine->Handle(event, step);
   for (const role::Effect& effect : step.effects) Do(n, effect);
 }
@@ -104,6 +105,8 @@ void QuorumPlane::Do(int n, const role::Effect& effect) {
   } else if (const auto* ended = std::get_if<role::PromotionEnded>(&effect)) {
     if (ended->status.ok() && ended->promotion.cause == role::Promote::Cause::kElection)
       node.opened.push_back(ended->promotion.epoch);
+  } else if (const auto* wake = std::get_if<role::Wake>(&effect)) {
+    node.events.emplace(world_.now() + wake->at_ms - world_.clock(n), role::Tick{});
   } else {
     world_.Log(absl::StrCat(n, ", data plane: ", std::get<role::Note>(effect).text));
   }

@@ -32,7 +32,7 @@ void QuorumClients::SendTo(int n, int part, bool write) {
   Value value = plane_.Read(n, part);
   if (write) plane_.Write(n, part, value = oracle_.Append(value));
   const size_t lsn = !write && plant_ == QuorumPlant::kReadsUncommitted ? 0 : plane_.Needed(n, part);
-  const uint64_t probe = write || plant_ == QuorumPlant::kNoProbe ? 0 : plane_.RequestProbe(n);
+  const uint64_t probe = write || plant_ == QuorumPlant::kNoProbe || plane_.CheckLease(n) ? 0 : plane_.RequestProbe(n);
   waiting_.push_back(
       {n, world_.life(n), plane_.depositions(n), oracle_.Begin(part, term), write, value, lsn, probe, world_.now()});
 }

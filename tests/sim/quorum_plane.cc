@@ -220,6 +220,19 @@ bool QuorumPlane::Probed(int n, uint64_t probe) const {
 void QuorumPlane::OnProbeAnswered(int n, const bus::ProbeAnsweredEffect& answer) {
   const std::shared_ptr<Progress> progress = FindProgress(n, answer.term, answer.copy);
   progress->probe = std::max(progress->probe, answer.probe);
+  if (answer.promise) progress->promised = std::max(progress->promised, answer.probe);
+}
+
+bool QuorumPlane::CheckLease(int n) {
+  Node& node = nodes_[n];
+  if (!leases_ || node.awaited.empty()) return false;
+  if (node.lease->Renew(ClockNanos(n))) NextProbe(n);
+  return std::ranges::all_of(node.awaited,
+                             [&](const auto& p) { return bus::ReadLease::Holds(p->promised, ClockNanos(n)); });
+}
+
+void QuorumPlane::GiveLeasePromise(int n) {
+  if (leases_ && plant_ != QuorumPlant::kNoPromise) nodes_[n].promise->Give(world_.clock(n));
 }
 
 void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
@@ -243,6 +256,7 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
   }
   event->traits.link_down = following(n) && !connected(n);
   event->copies.probe = node.probe;
+  event->copies.asks_for_promise = AsksForPromise(n);
   event->copies.replies_wait = !Probed(n, node.last_read);
   for (int p = 0; p < kParts; ++p) event->copies.replies_wait |= Committed(n, ShardOf(p)) < node.last_write[p];
   event->data_age_ms = !following(n) || role.restarted             ? 0

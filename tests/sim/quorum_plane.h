@@ -16,6 +16,7 @@
 #include <tuple>
 #include <vector>
 
+#include "bus/api/read_lease.h"
 #include "node/replication/receive/flow_messages.h"
 #include "node/replication/role/role_machine.h"
 #include "tests/sim/data_plane.h"
@@ -43,6 +44,7 @@ class QuorumPlane final : public DataPlane {
   void Crash(int n) override;
   void Report(int n, bus::DataPlaneEvent* event) const override;
   void OnProbeAnswered(int n, const bus::ProbeAnsweredEffect& answer) override;
+  void GiveLeasePromise(int n) override;
 
   // Syncs logs, and moves records, probes and confirmations.
   void Step();
@@ -73,7 +75,11 @@ class QuorumPlane final : public DataPlane {
   Lsns Ends(int n) const;
   bool AllCommitted(int n, const Lsns& ends) const;
   // Returns the probe that a read must wait for.
-  uint64_t RequestProbe(int n) { return nodes_[n].last_read = ++nodes_[n].probe; }
+  uint64_t RequestProbe(int n) { return nodes_[n].last_read = NextProbe(n); }
+  // Selects quorum-reads lease. Call it before any node starts.
+  void UseLeases() { leases_ = true; }
+  // Whether a read needs no probe. Also renews the lease.
+  bool CheckLease(int n);
   bool Probed(int n, uint64_t probe) const;
 
   bool governs(int n) const { return nodes_[n].governs; }
@@ -119,7 +125,7 @@ class QuorumPlane final : public DataPlane {
   };
   // See node::CopyProgress.
   struct Progress {
-    uint64_t term = 0, copy = 0, probe = 0;
+    uint64_t term = 0, copy = 0, probe = 0, promised = 0;
     std::string node_id;
     Lsns durable{};
     bool left = false;
@@ -131,6 +137,7 @@ class QuorumPlane final : public DataPlane {
     int64_t at_ms;
     size_t lsn;
     uint64_t probe;
+    bool promise = false;  // is asked for, or given
   };
   // A connection, with the primary's end of it.
   struct Flow {
@@ -158,7 +165,9 @@ class QuorumPlane final : public DataPlane {
     std::array<Flow, kStorageShards> flows;
     std::array<std::unique_ptr<Receiver>, kStorageShards> receivers;  // null unless it follows or fetches
     int64_t heard_ms = -1;
+    std::unique_ptr<bus::LeasePromise> promise = std::make_unique<bus::LeasePromise>();
     // As a primary.
+    std::unique_ptr<bus::ReadLease> lease = std::make_unique<bus::ReadLease>();
     std::array<size_t, kParts> last_write{};
     uint64_t last_read = 0;  // its probe
     std::vector<std::weak_ptr<Progress>> board;
@@ -179,6 +188,9 @@ class QuorumPlane final : public DataPlane {
   std::shared_ptr<Progress> FindProgress(int n, uint64_t term, uint64_t copy);
   bool Awaits(int n, const Progress& progress) const;
   void Sync(int n, Log* log);
+  uint64_t ClockNanos(int n) const { return static_cast<uint64_t>(world_.clock(n)) * 1'000'000; }
+  uint64_t NextProbe(int n) { return nodes_[n].probe = nodes_[n].lease->NextProbe(ClockNanos(n)); }
+  bool AsksForPromise(int n) const { return leases_ && nodes_[n].lease->AsksForPromise(nodes_[n].probe); }
 
   // plane_flows.cc
   bool Stalled(int n, int peer, int shard) const;
@@ -205,7 +217,7 @@ class QuorumPlane final : public DataPlane {
   std::map<std::tuple<int, int, int>, int64_t> stalled_until_;
   uint32_t next_record_ = 1;
   uint64_t full_syncs_ = 0, truncations_ = 0;
-  bool keeps_backlogs_ = false;
+  bool keeps_backlogs_ = false, leases_ = false;
   int lost_backlog_ = -1;  // see LoseBacklog
 };
 

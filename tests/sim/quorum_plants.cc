@@ -38,6 +38,7 @@ const char* Name(QuorumPlant plant) {
                                            "8-serves-unelected",
                                            "8-trusts-inherited",
                                            "9-no-probe",
+                                           "9-no-promise",
                                            "9-reads-uncommitted",
                                            "10-no-freeze",
                                            "10-import-uncommitted",

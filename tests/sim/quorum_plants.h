@@ -28,6 +28,7 @@ enum class QuorumPlant : uint8_t {
   kServesUnelected,    // a restarted primary serves at once
   kTrustsInherited,    // a new primary treats its log as committed
   kNoProbe,            // a read does not ask the replicas
+  kNoPromise,          // a replica answers with a lease promise, but does not keep it
   kReadsUncommitted,   // a read does not wait for the write that it saw
   kNoFreeze,           // the source accepts writes during the cutover
   kImportUncommitted,  // the target acknowledges keys that are not committed

@@ -20,6 +20,7 @@ class QuorumRun {
   Outcome Run() {
     Outcome out;
     world_.trace_lines = 4000;
+    if (setup_.leases) cluster_.plane().UseLeases();
     Begin();
     cluster_.on_proposal = [this](int n) { Interrupt(n); };
     out.formed_ms = world_.now();

@@ -3,6 +3,7 @@
 // * 1 to 4: faults, migrations and failovers while the mode is on. Kinds 3 and 4 also lose disks and folders.
 // * 5 and 6: the same while the mode is switched on and off.
 // * 7: as 1, with TAKEOVER in every fourth run.
+// A quarter of the runs of each kind read under a lease.
 #ifndef SKEIN_TESTS_SIM_QUORUM_RUNS_H_
 #define SKEIN_TESTS_SIM_QUORUM_RUNS_H_
 

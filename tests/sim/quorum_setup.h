@@ -18,6 +18,7 @@ struct QuorumSetup {
     destroys = seed % 8 == 3 || seed % 8 == 4 || seed % 8 == 6;
     damages = seed % 8 == 2;
     takes_over = seed % 32 == 7;
+    leases = seed / 8 % 4 == 1;
     owners = 1 + static_cast<int>(random.Below(3));
     empty = static_cast<int>(random.Below(2));
     replicas = random.Below(6) == 0 ? 0 : 1 + static_cast<int>(random.Below(2));
@@ -37,7 +38,7 @@ struct QuorumSetup {
   }
   int nodes() const { return (owners + empty) * (1 + replicas); }
 
-  bool calm, switches, destroys, damages, takes_over;
+  bool calm, switches, destroys, damages, takes_over, leases;
   int owners, empty, replicas;
   Birth birth;
   bus::EngineOptions options;

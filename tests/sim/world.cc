@@ -442,6 +442,8 @@ void World::Do(int n, bus::Effect& effect) {
     CheckPort(n, *check);
   } else if (auto* answered = std::get_if<bus::ProbeAnsweredEffect>(&effect)) {
     plane->OnProbeAnswered(n, *answered);
+  } else if (std::holds_alternative<bus::LeasePromiseEffect>(effect) && plane != nullptr) {
+    plane->GiveLeasePromise(n);
   } else if (auto* catalog = std::get_if<bus::CatalogEffect>(&effect)) {
     if (on_catalog) on_catalog(n, *catalog);
   } else if (auto* stop = std::get_if<bus::StopEffect>(&effect)) {

@@ -72,7 +72,7 @@ def form(make_node: MakeNode, primaries: int, replicas: int, spares: int = 0, **
     for node in nodes:
         node.call("CONFIG", "RESETSTAT")
     clusters.form(nodes, roles)
-    if directives.get("write_commit", "quorum").startswith("quorum"):
+    if directives.get("write_commit", "quorum") in ("quorum", "quorum-memory", "in-sync"):
         await_state(nodes, "on")
         await_in_sync(nodes[0], *nodes[primaries:primaries + replicas])
         await_verified(*nodes[primaries:primaries + replicas])

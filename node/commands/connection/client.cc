@@ -17,6 +17,7 @@
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
+#include "node/config/commit_modes.h"
 #include "node/config/config.h"
 
 namespace skein::node {
@@ -88,20 +89,20 @@ void ClientNoEvict(Call& call) { OnOff(call, &ClientState::no_evict); }
 void ClientNoTouch(Call& call) { OnOff(call, &ClientState::no_touch); }
 
 void ClientQuorumReads(Call& call) {
-  std::optional<bool>& local = call.session->state().local_reads;
-  if (call.argv.size() == 2) {
-    const bool by_default = call.config->quorum_reads == QuorumReads::kLocal;
-    return call.reply->Bulk(local.value_or(by_default) ? "local" : "linearizable");
-  }
+  std::optional<QuorumReads>& reads = call.session->state().quorum_reads;
+  if (call.argv.size() == 2)
+    return call.reply->Bulk(kQuorumReadsNames[static_cast<size_t>(reads.value_or(QuorumReadsOf(*call.config)))]);
   const bool one = call.argv.size() == 3;
-  if (one && IsWord(call.argv[2], "LOCAL")) {
-    local = true;
+  if (one && IsWord(call.argv[2], "LEASE")) {
+    reads = QuorumReads::kLease;
+  } else if (one && IsWord(call.argv[2], "LOCAL")) {
+    reads = QuorumReads::kLocal;
   } else if (one && IsWord(call.argv[2], "LINEARIZABLE")) {
-    local = false;
+    reads = QuorumReads::kLinearizable;
   } else if (one && IsWord(call.argv[2], "DEFAULT")) {
-    local.reset();
+    reads.reset();
   } else {
-    return call.reply->Error("ERR CLIENT QUORUM-READS takes one of LINEARIZABLE, LOCAL and DEFAULT");
+    return call.reply->Error("ERR CLIENT QUORUM-READS takes one of LEASE, LINEARIZABLE, LOCAL and DEFAULT");
   }
   call.reply->Ok();
 }
@@ -196,7 +197,7 @@ void ClientHelp(Call& call) {
       "    Keep this connection's commands from counting as key accesses for eviction.",
       "PAUSE <timeout> [WRITE|ALL]",
       "    Hold back all commands, or only writes, for some milliseconds.",
-      "QUORUM-READS [LINEARIZABLE|LOCAL|DEFAULT]",
+      "QUORUM-READS [LEASE|LINEARIZABLE|LOCAL|DEFAULT]",
       "    Override the directive quorum-reads for this connection, or show the mode in force.",
       "REPLY (ON|OFF|SKIP)",
       "    Switch replies off or on, or suppress only the next one.",

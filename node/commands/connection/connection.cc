@@ -175,7 +175,7 @@ void Reset(Call& call) {
   call.node->acl()->Reset(&client);
   StopTracking(call);
   client.readonly = client.asking = client.no_evict = client.no_touch = false;
-  client.local_reads.reset();
+  client.quorum_reads.reset();
   client.reply_mode = ClientReplyMode::kOn;
   call.reply->set_resp(2);
   call.reply->Status("RESET");

@@ -363,10 +363,15 @@ void FlowReceiver::OnFrame(const Frame& frame) {
     case FrameType::kProbe:
       if (flow::ProbeFrame f{}; DecodeProbe(frame.payload, &f.number)) return Handle(f);
       break;
+    case FrameType::kLeaseProbe:
+      if (!DecodeProbe(frame.payload, &promised_probe_)) break;
+      loop_->events().OnLeasePromise();
+      return Handle(flow::ProbeFrame{promised_probe_});
     case FrameType::kEnd:
       return Handle(flow::Failed{"it ends the flow: " + std::string(frame.payload.substr(0, kMaxEndText))});
     case FrameType::kAck:
     case FrameType::kProbeAnswer:
+    case FrameType::kLeasePromise:
       break;
   }
   Handle(flow::BadFrame{});
@@ -380,7 +385,8 @@ void FlowReceiver::Flush() {
 }
 
 void FlowReceiver::Do(const flow::Send& send) {
-  if (send.probe != 0) connection_.Queue(EncodeProbe(FrameType::kProbeAnswer, send.probe));
+  const FrameType answer = send.probe == promised_probe_ ? FrameType::kLeasePromise : FrameType::kProbeAnswer;
+  if (send.probe != 0) connection_.Queue(EncodeProbe(answer, send.probe));
   if (send.ack) connection_.Queue(EncodeAck(FrameType::kAck, *send.ack));
   Flush();
 }

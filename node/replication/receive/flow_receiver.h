@@ -94,7 +94,8 @@ class FlowReceiver {
   RecordIntake records_{&context_, &connection_};
   SnapshotIntake snapshots_{&context_};
   MessageIntake messages_{&context_};
-  storage::Lsn awaited_ = 0;  // by AwaitDurable
+  uint64_t promised_probe_ = 0;  // the last kLeaseProbe
+  storage::Lsn awaited_ = 0;     // by AwaitDurable
 };
 
 }  // namespace skein::node

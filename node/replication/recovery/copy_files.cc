@@ -131,6 +131,7 @@ bus::CopyReport CopyFiles::Report(bool recovering) const {
                          .replicas = node_->shards().copies().Report(ReadMonoMs()),
                          .shortened = synced_offsets_.shortened(),
                          .probe = node_->shards().copies().last_probe()};
+  report.asks_for_promise = node_->shards().copies().lease().AsksForPromise(report.probe);
   report.in_memory = folder_id_.in_memory();
   report.emptied = !report.whole && memory_.emptied();
   if (report.folder == 0 || !report.whole) return report;

@@ -25,6 +25,7 @@ RoleDriver::RoleDriver(ReplicationHost* node, RoleStatus* status, LocalCopy* cop
       guard_{.catching_up = restarted, .replica = following},
       shape_change_(node, &copy->file_keeper()) {
   status_->Set(machine_.role());
+  GiveLeasePromise();  // The previous process may have given one just before it ended.
 }
 
 void RoleDriver::Post(role::Event event) {
@@ -39,6 +40,7 @@ void RoleDriver::Promote(uint64_t epoch, Done done) {
 void RoleDriver::Handle(const role::Event& event) {
   const ConfigPtr config = node_->config();
   role::Step step{ReadMonoMs(), {config->cluster_node_timeout, config->tls_replication}, copy_};
+  if (config->cluster_enabled) step.promised_until_ms = promise_.until_ms();
   machine_.Handle(event, step);
   const std::shared_ptr<const role::Role> before = status_->get();
   const role::Role& role = machine_.role();
@@ -178,6 +180,10 @@ void RoleDriver::Do(const role::PromotionEnded& effect) {
                      LOG_IF(INFO, status.ok()) << "this node is a primary";
                      for (const Done& done : waiting) done(status);
                    });
+}
+
+void RoleDriver::Do(const role::Wake& effect) {
+  node_->flows_of(0).WakeRole(static_cast<uint64_t>(std::max<int64_t>(1, effect.at_ms - ReadMonoMs())));
 }
 
 void RoleDriver::Do(const role::Note& effect) {

@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "absl/status/status.h"
+#include "bus/api/read_lease.h"
 #include "node/replication/host.h"
 #include "node/replication/receive/local_copy.h"
 #include "node/replication/receive/shape_change.h"
@@ -17,6 +18,7 @@
 #include "node/replication/role/role_status.h"
 #include "node/replication/send/replica_set.h"
 #include "node/shards/role_guard.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 
@@ -30,6 +32,7 @@ class RoleDriver {
 
   // ---- Any thread
   void Post(role::Event event);
+  void GiveLeasePromise() { promise_.Give(ReadMonoMs()); }
   // Whether some loop may answer NOREPLICAS.
   bool lacks_replicas() const { return lacks_replicas_.load(); }
   // Waits for an exchange of the data set. Not on a loop's thread.
@@ -53,6 +56,7 @@ class RoleDriver {
   void Do(const role::Fetch& effect);
   void Do(const role::BeginReigns& effect);
   void Do(const role::PromotionEnded& effect);
+  void Do(const role::Wake& effect);
   static void Do(const role::Note& effect);
   void OnReshaped(const absl::Status& status);
 
@@ -62,6 +66,7 @@ class RoleDriver {
   CopyFiles* const files_;
   ReplicaSet* const replicas_;
   role::RoleMachine machine_;
+  bus::LeasePromise promise_;
   std::multimap<uint64_t, Done> waiting_;  // for promotions, by epoch
   std::optional<int64_t> asked_ms_;        // the first Ask
   RoleGuard guard_;                        // as last sent to the loops

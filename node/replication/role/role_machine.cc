@@ -53,7 +53,7 @@ void RoleMachine::Enter(Phase phase) {
   role_.primary.reset();
   recovery_.reset();
   repair_sources_.clear();
-  detached_ = false;
+  detached_ = reigns_begun_ = false;
   ++turn_;
 }
 
@@ -211,18 +211,27 @@ void RoleMachine::OpenReigns(Step& step) {
 
 void RoleMachine::On(const ReignsBegun& event, Step& step) {
   if (event.turn != turn_ || !promotion_.has_value()) return;
-  if (event.status.ok()) {
-    epoch_ = promotion_->epoch;
-    role_.restarted = false;
-    Enter(Phase::kPrimary);
-    EndPromotion(absl::OkStatus(), step);
-  } else {
-    const Promote failed{promotion_->epoch, promotion_->cause, /*recover=*/false};
-    promotion_.reset();
-    role_.predecessor.clear();
-    Enter(role_.following() ? Phase::kReplica : Phase::kPrimary);
-    FailPromotion(failed, event.status, step);
+  if (event.status.ok()) return BeginToServe(step);
+  const Promote failed{promotion_->epoch, promotion_->cause, /*recover=*/false};
+  promotion_.reset();
+  role_.predecessor.clear();
+  Enter(role_.following() ? Phase::kReplica : Phase::kPrimary);
+  FailPromotion(failed, event.status, step);
+  ObeyTopology(step);
+}
+
+// The flows are closed and the bus knows of the election, so this node gives no further promise to its predecessor.
+void RoleMachine::BeginToServe(Step& step) {
+  CHECK(promotion_.has_value());
+  reigns_begun_ = true;
+  if (step.now_ms < step.promised_until_ms) {
+    step.effects.emplace_back(Wake{step.promised_until_ms});
+    return;
   }
+  epoch_ = promotion_->epoch;
+  role_.restarted = false;
+  Enter(Phase::kPrimary);
+  EndPromotion(absl::OkStatus(), step);
   ObeyTopology(step);
 }
 
@@ -241,6 +250,7 @@ void RoleMachine::FailPromotion(const Promote& promotion, const absl::Status& wh
 }
 
 void RoleMachine::On(const Tick&, Step& step) {
+  if (reigns_begun_) BeginToServe(step);
   if (retry_.has_value() && step.now_ms >= retry_ms_) On(*std::exchange(retry_, std::nullopt), step);
 }
 

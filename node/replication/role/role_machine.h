@@ -21,7 +21,7 @@ enum class Phase : uint8_t {
   kReplica,     // follows a primary, or waits to be told its role
   kRepairing,   // under write-commit quorum, fetches the records that it needs to stand for election
   kRecovering,  // see LogRecovery
-  kPromoting,   // waits until the new replication IDs (reigns) are on disk
+  kPromoting,   // waits until the new replication IDs (reigns) are on disk, and until its lease promise has ended
 };
 
 struct Role {
@@ -75,6 +75,7 @@ class RoleMachine {
   // Ends what the previous phase was doing.
   void Enter(Phase phase);
   void OpenReigns(Step& step);
+  void BeginToServe(Step& step);
   void FailPromotion(const Promote& promotion, const absl::Status& why, Step& step);
   void EndPromotion(const absl::Status& status, Step& step);
   void CheckInvariants() const;
@@ -83,6 +84,7 @@ class RoleMachine {
   bus::TopologyPtr topology_;  // null outside a cluster, and before the first
   uint64_t turn_ = 0;          // number of the latest effect that expects a reply
   bool detached_ = false;      // the flows of the previous phase are closed
+  bool reigns_begun_ = false;  // the promotion waits only for the end of this node's lease promise
   uint64_t epoch_ = 0;         // of the last successful promotion
   bool had_live_source_ = false;
   std::optional<Promote> promotion_;  // in progress

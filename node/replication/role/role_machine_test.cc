@@ -43,7 +43,7 @@ class Replica : public testing::Test {
   }
 
   void Send(const Event& event) {
-    Step step{now_, {kTimeout}, &copy_};
+    Step step{now_, {kTimeout}, &copy_, promised_until_};
     machine_.Handle(event, step);
     for (const Effect& effect : step.effects) {
       if (const auto* detach = std::get_if<Detach>(&effect)) Send(Detached{detach->turn});
@@ -83,7 +83,7 @@ class Replica : public testing::Test {
   }
   Phase phase() const { return machine_.role().phase; }
 
-  int64_t now_ = 1;
+  int64_t now_ = 1, promised_until_ = 0;
   FakeCopy copy_;
   bus::Topology topology_{};
   RoleMachine machine_;
@@ -103,6 +103,18 @@ TEST_F(Replica, FetchesEachLogFromTheReplicaThatHasMostOfIt) {
   ASSERT_EQ(phase(), Phase::kPromoting);
   Send(ReignsBegun{machine_.turn(), absl::OkStatus()});
   Publish();  // still shows the old primary
+  EXPECT_EQ(phase(), Phase::kPrimary);
+  EXPECT_EQ(outcomes_, std::vector{true});
+}
+
+TEST_F(Replica, ServesOnlyAfterThePromiseThatItGaveBeforeItsFlowsClosed) {
+  Elect(/*recover=*/false);
+  promised_until_ = now_ + 100;
+  Send(ReignsBegun{machine_.turn(), absl::OkStatus()});
+  Pass(99);
+  EXPECT_EQ(phase(), Phase::kPromoting);
+  EXPECT_TRUE(outcomes_.empty());
+  Pass(1);
   EXPECT_EQ(phase(), Phase::kPrimary);
   EXPECT_EQ(outcomes_, std::vector{true});
 }

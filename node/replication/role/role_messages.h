@@ -130,19 +130,24 @@ struct PromotionEnded {
   Promote promotion;
   absl::Status status;
 };
+// Send a Tick at this time.
+struct Wake {
+  int64_t at_ms;
+};
 // A line for the log.
 struct Note {
   enum class Level : uint8_t { kInfo, kWarning, kError };
   Level level;
   std::string text;
 };
-using Effect = std::variant<Detach, Connect, Ask, Fetch, BeginReigns, PromotionEnded, Note>;
+using Effect = std::variant<Detach, Connect, Ask, Fetch, BeginReigns, PromotionEnded, Wake, Note>;
 
 // The inputs and outputs of one step.
 struct Step {
   int64_t now_ms;  // monotonic
   Settings settings;
   const CopyView* copy;
+  int64_t promised_until_ms = INT64_MIN;  // see bus::LeasePromise
   std::vector<Effect> effects = {};
 
   void Log(Note::Level level, const std::string& text) { effects.emplace_back(Note{level, text}); }

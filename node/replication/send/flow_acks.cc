@@ -63,8 +63,9 @@ bool FlowSender::OnFrame(const Frame& frame) {
     OnEnd("it ends the flow: " + std::string(frame.payload));
     return false;
   }
-  if (uint64_t probe = 0; frame.type == FrameType::kProbeAnswer && quorum_.has_value() &&
-                          DecodeProbe(frame.payload, &probe) && quorum_->OnProbeAnswer(probe)) {
+  const bool promise = frame.type == FrameType::kLeasePromise;
+  if (uint64_t probe = 0; (promise || frame.type == FrameType::kProbeAnswer) && quorum_.has_value() &&
+                          DecodeProbe(frame.payload, &probe) && quorum_->OnProbeAnswer(probe, promise)) {
     quorum_->Watch(host_->end(), heard_ms_);
     loop_->node().commit_signals().OnAcks(loop_->index());
     return true;

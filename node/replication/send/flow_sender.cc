@@ -139,7 +139,7 @@ void FlowSender::Start() {
       return Refuse("LOADING this node is not the elected primary of the replica's term; try again");
     ShardSet& shards = loop_->node().shards();
     quorum_.emplace(shards.copies().Find(flow_.request.term, flow_.request.copy, shards.count(), replica()),
-                    host_->index);
+                    host_->index, flow_version() >= kLeaseFlowVersion ? &shards.copies().lease() : nullptr);
   }
   const Config& config = loop_->config();
   log->KeepBacklog(BacklogOfShard(config));

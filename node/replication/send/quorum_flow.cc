@@ -7,8 +7,8 @@
 
 namespace skein::node {
 
-QuorumFlow::QuorumFlow(std::shared_ptr<CopyProgress> progress, uint32_t shard)
-    : progress_(std::move(progress)), shard_(progress_->shards[shard]) {}
+QuorumFlow::QuorumFlow(std::shared_ptr<CopyProgress> progress, uint32_t shard, const bus::ReadLease* lease)
+    : progress_(std::move(progress)), shard_(progress_->shards[shard]), lease_(lease) {}
 
 void QuorumFlow::SetConnected(bool connected) {
   if (connected) progress_->left.store(false);
@@ -20,10 +20,10 @@ void QuorumFlow::OnDurable(storage::Lsn lsn) {
   if (lsn > shard_.durable.load(std::memory_order_relaxed)) shard_.durable.store(lsn);
 }
 
-bool QuorumFlow::OnProbeAnswer(uint64_t probe) {
+bool QuorumFlow::OnProbeAnswer(uint64_t probe, bool promise) {
   if (probe > sent_probe_) return false;
   answered_probe_ = std::max(answered_probe_, probe);
-  progress_->OnProbeAnswer(probe);
+  progress_->OnProbeAnswer(probe, promise);
   return true;
 }
 
@@ -46,7 +46,8 @@ void QuorumFlow::Watch(storage::Lsn end, int64_t now_ms) {
 std::string QuorumFlow::TakeProbe() {
   CHECK_GT(wanted_probe_, sent_probe_);
   sent_probe_ = wanted_probe_;
-  return EncodeProbe(FrameType::kProbe, sent_probe_);
+  const bool promise = lease_ != nullptr && lease_->AsksForPromise(sent_probe_);
+  return EncodeProbe(promise ? FrameType::kLeaseProbe : FrameType::kProbe, sent_probe_);
 }
 
 }  // namespace skein::node

@@ -14,7 +14,8 @@ namespace skein::node {
 
 class QuorumFlow {
  public:
-  QuorumFlow(std::shared_ptr<CopyProgress> progress, uint32_t shard);
+  // `lease` is null if the replica gives no promises. Otherwise it must outlive this.
+  QuorumFlow(std::shared_ptr<CopyProgress> progress, uint32_t shard, const bus::ReadLease* lease);
 
   // The flow counts as connected while records are sent from memory, which is when the replica's answers are read.
   void SetConnected(bool connected);
@@ -22,7 +23,7 @@ class QuorumFlow {
   void OnInput(int64_t now_ms) { shard_.heard_ms.store(now_ms, std::memory_order_relaxed); }
   void OnDurable(storage::Lsn lsn);
   // False if no such probe was sent.
-  bool OnProbeAnswer(uint64_t probe);
+  bool OnProbeAnswer(uint64_t probe, bool promise);
   // Records whether the replica is making progress. `end` is the end of the primary's log.
   void Watch(storage::Lsn end, int64_t now_ms);
 
@@ -41,6 +42,7 @@ class QuorumFlow {
 
   const std::shared_ptr<CopyProgress> progress_;
   CopyProgress::Shard& shard_;
+  const bus::ReadLease* const lease_;
   uint64_t wanted_probe_ = 0, sent_probe_ = 0, answered_probe_ = 0;
   Debt records_, probes_;
 };

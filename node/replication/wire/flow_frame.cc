@@ -28,6 +28,8 @@ bool Known(uint8_t type) {
     case FrameType::kMessages:
     case FrameType::kAck:
     case FrameType::kProbe:
+    case FrameType::kLeaseProbe:
+    case FrameType::kLeasePromise:
     case FrameType::kUseHints:
     case FrameType::kProbeAnswer:
     case FrameType::kEnd:

@@ -26,9 +26,11 @@ enum class FrameType : uint8_t {
   kUseHints = 7,     // see storage/shard/use_hints.h
   kCommitted = 9,    // the commit point, encoded like a probe
   kMessages = 10,    // the next bytes of the stream of Pub/Sub messages
+  kLeaseProbe = 11,  // a probe that asks for a promise (bus/api/read_lease.h)
   // From the replica
-  kAck = 16,          // received, durable
-  kProbeAnswer = 17,  // the number of the last probe
+  kAck = 16,           // received, durable
+  kProbeAnswer = 17,   // the number of the last probe
+  kLeasePromise = 18,  // the same, if that was a kLeaseProbe
   // From both
   kEnd = 32,  // why the flow ends: a text for people
 };

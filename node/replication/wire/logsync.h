@@ -24,6 +24,8 @@ inline constexpr uint32_t kFlowVersion = 9;
 inline constexpr uint32_t kOldestFlowVersion = 8;
 // From this version on, a replica accepts Pub/Sub messages, and is told whether its primary is transient.
 inline constexpr uint32_t kMessagesFlowVersion = 9;
+// From this version on, a replica gives promises for read leases.
+inline constexpr uint32_t kLeaseFlowVersion = 9;
 
 // The highest record level (storage/log/effect.h) that a replica of this flow version, or a member with these
 // capabilities, can read.

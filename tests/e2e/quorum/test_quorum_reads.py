@@ -78,7 +78,7 @@ def test_a_key_that_a_writing_pipeline_only_reads_stays_readable(make_node: Make
         assert reader.reply() == b"pending"
 
 
-@pytest.mark.parametrize("default,other", [("linearizable", "local"), ("local", "linearizable")])
+@pytest.mark.parametrize("default,other", [("linearizable", "local"), ("local", "linearizable"), ("local", "lease")])
 def test_a_connection_overrides_the_directive(make_node: MakeNode, default: str, other: str) -> None:
     primary, _ = frozen_replica(make_node)
     assert primary.call("CONFIG", "GET", "quorum-reads")[1] == b"linearizable"
@@ -88,9 +88,9 @@ def test_a_connection_overrides_the_directive(make_node: MakeNode, default: str,
                         ([override, ("CLIENT", "QUORUM-READS", "DEFAULT")], default)):
         with primary.client() as client:
             assert client.pipeline([*setup, ("CLIENT", "QUORUM-READS")])[-1] == mode.encode()
-            assert waits(primary, client, ("GET", "b")) == (mode == "linearizable"), setup
+            assert waits(primary, client, ("GET", "b")) == (mode != "local"), setup
     for arguments in ["stale"], ["LOCAL", "LOCAL"]:
-        with pytest.raises(resp.Error, match="LINEARIZABLE, LOCAL and DEFAULT"):
+        with pytest.raises(resp.Error, match="LEASE, LINEARIZABLE, LOCAL and DEFAULT"):
             primary.call("CLIENT", "QUORUM-READS", *arguments)
     with primary.client() as client, pytest.raises(resp.Error, match="not allowed inside a transaction"):
         client.call("MULTI")
@@ -128,6 +128,8 @@ def test_the_override_holds_through_proxy_port(make_node: MakeNode) -> None:
         assert client.pipeline([("CLIENT", "QUORUM-READS", "LOCAL"), ("GET", "b")]) == [b"OK", b"committed"]
         primary.call("CONFIG", "SET", "quorum-reads", "local")
         assert waits(primary, client, ("CLIENT", "QUORUM-READS", "LINEARIZABLE"), ("GET", "b"))
+    with proxies.connect(entry) as client:
+        assert waits(primary, client, ("CLIENT", "QUORUM-READS", "LEASE"), ("GET", "b"))
 
 
 @pytest.mark.slow
