@@ -32,8 +32,11 @@ inline constexpr std::string_view kTooFewConfirmed =
     "UNBLOCKED the write was executed, but fewer than min-replicas-to-write replicas confirmed it: it may be lost";
 
 inline constexpr std::string_view kInDoubt = "INDOUBT The write may or may not have taken effect:";
+inline std::string WithCode(std::string_view code, std::string_view error) {
+  return std::string(code).append(error.substr(std::min(error.find(' '), error.size())));
+}
 inline std::string InDoubt(std::string_view error, std::string_view prefix = kInDoubt) {
-  return std::string(prefix).append(error.substr(std::min(error.find(' '), error.size())));
+  return WithCode(prefix, error);
 }
 // For a read or a refused command in a pipeline with writes, because some clients repeat the entire pipeline after
 // CLUSTERDOWN.

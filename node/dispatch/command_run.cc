@@ -46,6 +46,7 @@ class CommandRun::ExclusiveSteps {
   // Returns whether the command has unblocked clients, which are answered before the next command.
   bool End(ShardHost& host, const Prepared& p, storage::Lsn end, bool write, LogPoint* point) {
     run_.executor_.FindPoint(host, run_.executor_.SlotOfPoint(p.spec(), p.slot, p.multiple_keys), end, write, point);
+    point->SetOnlyLogs(p.slot);
     if (write) allowance_.AfterWrite(host);
     if (!host.blocked().any_ready()) [[likely]]
       return false;
@@ -85,6 +86,7 @@ class CommandRun::SharedSteps {
   }
   bool End(ShardHost& host, const Prepared& /*p*/, storage::Lsn end, bool write, LogPoint* point) {
     *point = {.shard = host.index, .write = write, .wrote = end, .read_only = !write};
+    if (end != 0) point->wrote_after = host.end();  // its record is still staged
     any_log_ |= host.log() != nullptr;
     if (write) executor_.AfterWrite(*lane_);
     return false;
@@ -100,8 +102,11 @@ class CommandRun::SharedSteps {
       const Prepared& p = batch.commands[i];
       ShardHost& host = run_.locks_.shards().at(p.shard);
       LogPoint& point = run_.results_[i].point;
+      const storage::Lsn wrote_after = point.wrote_after;
       executor_.FindPoint(host, executor_.SlotOfPoint(p.spec(), p.slot, p.multiple_keys),
                           point.wrote != 0 ? shared_.lane(host)->end() : 0, point.write, &point);
+      point.SetOnlyLogs(p.slot);
+      point.wrote_after = wrote_after;
     }
   }
 

@@ -40,7 +40,7 @@ size_t ClientSession::queued_memory() const {
 
 size_t ClientSession::memory_usage() const {
   return sizeof(*this) + sizeof(*poll) + buffered_bytes() + query_buffer_free() + (out.capacity() - out.size()) +
-         barriers.memory();
+         barriers.memory() + held_replies.memory();
 }
 
 size_t ClientSession::buffered_bytes() const {
@@ -93,6 +93,7 @@ void ClientSession::ReleaseBuffers() {
   out.Release();
   references.Clear();
   barriers.Clear();
+  held_replies.Clear();
   refusal_awaits.reset();
   sent = 0;
 }

@@ -20,6 +20,7 @@
 #include "node/api/value_references.h"
 #include "node/net/admission.h"
 #include "node/net/client_memory.h"
+#include "node/net/held_reply.h"
 #include "node/net/relay.h"
 #include "node/net/transaction_state.h"
 #include "node/pubsub/registry.h"
@@ -48,6 +49,7 @@ struct Barrier {
   bool fenced = false;         // see LogPoint
   bool follows_write = false;  // The reply to a write was still held back when these replies were produced.
   bool refusal = false;        // see CommitQueue::HoldRefusal
+  bool listed = false;         // The session's `held_replies` describe all of these replies.
   uint64_t probe = 0;          // the probe that the in-sync copies must also have answered; 0: none
 };
 
@@ -77,9 +79,10 @@ struct SecureChannel {
 
 // Where a session is registered while its replies wait for their commit point.
 enum class Gate : uint8_t {
-  kNone,   // The session holds back no replies, or has not been checked yet.
-  kTurn,   // The session is checked at the end of this loop iteration, after the logs have been written.
-  kQueue,  // The session is in the queue of the storage shard that its first held reply waits for.
+  kNone,     // The session holds back no replies, or has not been checked yet.
+  kTurn,     // The session is checked at the end of this loop iteration, after the logs have been written.
+  kQueue,    // The session is in the queue of the storage shard that its first held reply waits for.
+  kOutcome,  // The node has been replaced, and the session is in OutcomeWaits.
 };
 
 // The reason why a session has suspended the execution of its commands.
@@ -221,6 +224,7 @@ class ClientSession final : public Session {
   // kUnwantedReply.
   bool replies_unwanted = false;
   Fifo<Barrier> barriers;
+  Fifo<HeldReply> held_replies;
   // Set while one of `barriers` is a refusal. It is the number of later barriers that may still delay the refusal.
   std::optional<uint32_t> refusal_awaits;
   Gate gate = Gate::kNone;

@@ -260,6 +260,7 @@ void Connections::ScanSessions() {
     if (at == 0) at = sessions_.size();
     ClientSession& s = *sessions_[--at];
     s.barriers.Release();
+    s.held_replies.Release();
     Measure(s);
     const bool serves_others = s.st.forwarded || s.is_link();
     // Forwarded replies stop arriving when the client does not read.

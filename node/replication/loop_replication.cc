@@ -70,6 +70,7 @@ void LoopReplication::OnTopology(const bus::Topology& topology) {
   }
   const uint8_t level = LevelOf(shared);
   if (std::exchange(level_read_, level) != level) SetLevels();
+  AskSuccessor();
 }
 
 void LoopReplication::SetLevels() {
@@ -191,11 +192,35 @@ void LoopReplication::Inquire(const role::Ask& ask) {
   if (drain_until_ms_ != 0) return;
   for (ShardHost* const host : home_->hosts()) {
     for (size_t peer = 0; peer < ask.peers.size(); ++peer) {
-      inquiries_.push_back(
-          std::make_unique<FlowInquiry>(this, ask.peers[peer], role::Answered{ask.turn, peer, host->index}));
+      const auto report = [this, turn = ask.turn, peer, shard = host->index](const LogsyncAnswer* a) {
+        events_->OnAnswer(a == nullptr ? role::Answered{turn, peer, shard}
+                                       : role::Answered{turn, peer, shard, VersionOf(a->history, a->end), a->follows,
+                                                        a->snapshot_ms, a->end});
+        return a != nullptr;
+      };
+      inquiries_.push_back(std::make_unique<FlowInquiry>(this, ask.peers[peer], host->index, report));
       inquiries_.back()->Begin();
     }
   }
+}
+
+void LoopReplication::AskSuccessor() {
+  OutcomeWaits* const outcomes = &commits_->outcomes();
+  const bus::TopologyNode* const node = drain_until_ms_ == 0 ? outcomes->successor() : nullptr;
+  const std::optional<Upstream> successor =
+      node != nullptr ? UpstreamOf(*node, config().tls_replication) : std::nullopt;
+  if (std::exchange(successor_, successor) != successor) {
+    successor_inquiries_.clear();
+    for (uint32_t shard = 0; successor.has_value() && shard < node_->shard_count(); ++shard) {
+      if (!outcomes->Awaits(shard)) continue;
+      const auto report = [outcomes, shard](const LogsyncAnswer* a) {
+        if (a != nullptr) outcomes->OnAnswer(shard, a->history, a->committed);
+        return !outcomes->Awaits(shard);
+      };
+      successor_inquiries_.push_back(std::make_unique<FlowInquiry>(this, *successor, shard, report));
+    }
+  }
+  for (const auto& inquiry : successor_inquiries_) inquiry->Tick();
 }
 
 void LoopReplication::Fetch(const role::Sources& sources) {
@@ -265,6 +290,7 @@ void LoopReplication::Tick() {
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Tick();
   for (size_t i = 0; i < receivers_.size(); ++i) receivers_[i]->Tick();
   for (const auto& inquiry : inquiries_) inquiry->Tick();
+  AskSuccessor();
   for (ShardHost* const host : home_->hosts()) {
     const storage::Backlog* const backlog = host->log() == nullptr ? nullptr : host->log()->backlog();
     FlowStatus& status = *copy_->flow_status(host->index);
@@ -321,6 +347,7 @@ void LoopReplication::StopStreamers() {
   for (const auto& r : receivers_) r->SayGoodbye();
   receivers_.clear();
   inquiries_.clear();
+  successor_inquiries_.clear();
   for (const auto& s : senders_) s->EndStreamer();
 }
 

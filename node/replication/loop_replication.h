@@ -115,6 +115,8 @@ class LoopReplication final : public LogFollowers {
 
  private:
   void Reap();
+  // Asks the successor of this replaced primary which records have survived, while OutcomeWaits needs to know.
+  void AskSuccessor();
   // Keeps the node's OriginBoard up to date, as far as receivers do not.
   void NoteOrigin(ShardHost& host);
   // Shards write what all that follow them can read.
@@ -137,6 +139,8 @@ class LoopReplication final : public LogFollowers {
   std::vector<std::unique_ptr<FlowSender>> senders_;
   std::vector<std::unique_ptr<FlowReceiver>> receivers_;
   std::vector<std::unique_ptr<FlowInquiry>> inquiries_;
+  std::optional<Upstream> successor_;
+  std::vector<std::unique_ptr<FlowInquiry>> successor_inquiries_;
   uint64_t next_flow_id_ = 1;
   std::vector<uint64_t> again_;
   std::map<uint32_t, std::optional<storage::Lsn>> told_;  // by shard: what rewrites know of replicas

@@ -52,6 +52,7 @@ void CommitQueue::Reset() {
 void CommitQueue::Configure() {
   const Config& config = loop_->config();
   logged_ = config.appendonly && node_->data().logged();
+  resolves_ = ModeOf(config).unattended;
   points_.Configure(config, logged_);
   std::ranges::fill(known_committed_, 0);
   // What waits may have to wait for something else now.
@@ -68,15 +69,19 @@ void CommitQueue::Configure() {
 }
 
 void CommitQueue::OnTopology(const bus::Topology& topology) {
-  const auto fail = [this](CommitFailure why) {
-    if (why) ReleaseDurable();
-    FailUnconfirmed(why);
-  };
-  fail(fence_.Preview(topology));
+  // This node's own log is no longer judged by a successor.
+  if (topology.quorum.leading || !topology.quorum.governed) outcomes_.GiveUp();
+  if (const CommitFailure ended = fence_.Preview(topology)) {
+    ReleaseDurable();
+    if (resolves_ && !topology.quorum.leading) outcomes_.Begin(fence_.term(), fence_.AnsweredProbe());
+    FailUnconfirmed(ended);
+  }
   const CommitFailure stopped = fence_.Apply(topology, shards_.count());
   points_.Configure(loop_->config(), logged_);
   std::ranges::fill(known_committed_, 0);
-  fail(stopped);
+  if (stopped) ReleaseDurable();
+  FailUnconfirmed(stopped);
+  outcomes_.Review();
   if (!waits_.empty()) waits_.LookAgain();
 }
 
@@ -145,6 +150,12 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
   const uint64_t probe = NeedsProbe(s, point, lease) ? fence_.RequestProbe() : 0;
   if (probe == 0 && !write && point.need <= known_committed_[shard] && point.wrote == 0) return;
   const uint64_t from = s.out_base + begin, to = s.out_base + end;
+  const bool listed = point.fenced && Resolves(s);
+  const auto list = [&] {
+    if (!listed) return;
+    s.held_replies.Push(HeldReply{from, to, point.need, point.wrote_after, probe, static_cast<uint16_t>(shard),
+                                  point.slot, write, point.wrote != 0, point.only_logs});
+  };
   if (may_merge && !s.barriers.empty()) {
     Barrier& last = s.barriers.back();
     // (Not where several shards' barriers stand over the same bytes.)
@@ -157,8 +168,9 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
       last.end = to;
       last.lsn = std::max(last.lsn, point.need);
       last.probe = std::max(last.probe, probe);
+      last.listed &= listed;
       ++last.replies;
-      return;
+      return list();
     }
   }
   storage::Log* const log = this->log(shard);
@@ -170,9 +182,17 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
   }
   Barrier barrier{from, to, point.need, shard, 1, loop_->latest_cycles(), write, point.fenced};
   barrier.probe = probe;
+  barrier.listed = listed;
   PushBarrier(s, barrier);
+  list();
   // The loop that has appended it may be busy.
   locks_->NoteUnwritten(shard);
+}
+
+void CommitQueue::PopBarrier(ClientSession& s) {
+  s.barriers.Pop();
+  if (s.barriers.empty()) return s.held_replies.Clear();
+  while (!s.held_replies.empty() && s.held_replies.front().end <= s.barriers.front().begin) s.held_replies.Pop();
 }
 
 void CommitQueue::PushBarrier(ClientSession& s, Barrier barrier) {
@@ -184,12 +204,16 @@ void CommitQueue::PushBarrier(ClientSession& s, Barrier barrier) {
 }
 
 void CommitQueue::HoldRefusal(ClientSession& s, size_t begin, RefusalKind refusal) {
-  if (!fence_.active() || fence_.deposed() || log(0) == nullptr) return;
-  if (s.refusal_awaits.has_value() || s.exec != nullptr || begin >= s.out.size()) return;
+  if (s.exec != nullptr || begin >= s.out.size()) return;
   if (refusal != (home_->routing().unsharded() ? RefusalKind::kNotPrimary : RefusalKind::kReroute)) return;
-  Barrier barrier{s.out_base + begin, s.out_base + s.out.size(), 0, 0, 1, loop_->latest_cycles(), /*write=*/false};
+  const HeldReply reply{.begin = s.out_base + begin, .end = s.out_base + s.out.size(), .refusal = true};
+  if (s.gate == Gate::kOutcome) s.held_replies.Push(reply);
+  if (!fence_.active() || fence_.deposed() || log(0) == nullptr || s.refusal_awaits.has_value()) return;
+  Barrier barrier{reply.begin, reply.end, 0, 0, 1, loop_->latest_cycles(), /*write=*/false};
   barrier.refusal = true;
+  barrier.listed = Resolves(s);
   PushBarrier(s, barrier);
+  if (barrier.listed) s.held_replies.Push(reply);
   s.refusal_awaits = UINT32_MAX;
 }
 
@@ -254,7 +278,7 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
                                       static_cast<int64_t>(nanos / 1'000'000));
       }
       if (b.refusal) s.refusal_awaits.reset();
-      s.barriers.Pop();
+      PopBarrier(s);
     } else if (committed < b.lsn && FailureOf(b.shard)) {
       FailBarriers(s, b.shard);
     } else {
@@ -349,6 +373,7 @@ void CommitQueue::ReportWaits() {
 }
 
 void CommitQueue::Tick() {
+  outcomes_.Review();
   ReportWaits();
   UpdateRepliesWait();
   FailUnconfirmed(points_.OnTick([this](int64_t ms) { return !waits_.empty() && AnyHasWaited(ms); }));
@@ -377,7 +402,7 @@ void CommitQueue::FailUnconfirmed(CommitFailure why) {
   for (uint32_t shard = 0; shard < failures_.size(); ++shard) FailReplies(shard, waits_.TakeReplies(shard));
   for (LogWaits::Queue probes = waits_.TakeReplies(probe_queue()); !probes.empty(); probes.pop()) {
     ClientSession* const s = connections_->Find(probes.top().session_id);
-    if (s == nullptr) continue;
+    if (s == nullptr || s->gate == Gate::kOutcome) continue;
     s->gate = Gate::kNone;
     const auto unanswered = [this](const Barrier& b) { return b.probe > fence_.AnsweredProbe(); };
     if (!s->barriers.empty() && !s->executing) FailBarriers(*s, why, unanswered);
@@ -398,14 +423,23 @@ void CommitQueue::FailShard(uint32_t shard, const std::string& why) {
 }
 
 void CommitQueue::FailAllShards(const std::string& why) {
+  outcomes_.GiveUp();
   if (waits_.empty()) return;
   for (uint32_t shard = 0; shard < failures_.size(); ++shard) FailShard(shard, why);
+}
+
+void CommitQueue::FailFenced(ClientSession& s) {
+  s.gate = Gate::kNone;
+  if (!s.barriers.empty() && !s.executing)
+    FailBarriers(s, {kDeposed, /*retryable=*/true}, [](const Barrier& b) { return b.fenced; });
+  PassBarriers(s);
+  connections_->io().Touch(s);
 }
 
 void CommitQueue::FailReplies(uint32_t shard, LogWaits::Queue replies) {
   for (; !replies.empty(); replies.pop()) {
     ClientSession* const s = connections_->Find(replies.top().session_id);
-    if (s == nullptr) continue;
+    if (s == nullptr || s->gate == Gate::kOutcome) continue;
     s->gate = Gate::kNone;
     if (!s->barriers.empty() && !s->executing) FailBarriers(*s, shard);
     PassBarriers(*s);
@@ -419,6 +453,7 @@ void CommitQueue::FailBarriers(ClientSession& s, uint32_t shard) {
 
 void CommitQueue::FailBarriers(ClientSession& s, CommitFailure why, absl::FunctionRef<bool(const Barrier&)> fails) {
   s.references.CopyInto(&s.out);
+  s.held_replies.Clear();  // their positions change
   // Input that has not been executed yet may also hold writes.
   bool beside_writes = s.query_buffer_used() != 0 || s.deferred_ticket != 0;
   size_t last_failed_write = 0;
@@ -427,8 +462,8 @@ void CommitQueue::FailBarriers(ClientSession& s, CommitFailure why, absl::Functi
     beside_writes |= b.write || b.follows_write;
     if (b.write && fails(b)) last_failed_write = i;
   }
-  std::string no_effect(why.error);
-  if (why.retryable && home_->routing().unsharded()) no_effect.replace(0, why.error.find(' '), "MASTERDOWN");
+  const std::string no_effect =
+      why.retryable && home_->routing().unsharded() ? WithCode("MASTERDOWN", why.error) : std::string(why.error);
   Buffer error, in_doubt;
   if (why.retryable && s.st.forwarded) error.Append(s.relay->unconfirmed_mark());
   ReplyWriter(&error, s.st.resp)
@@ -473,6 +508,7 @@ void CommitQueue::FailBarriers(ClientSession& s, CommitFailure why, absl::Functi
       continue;
     }
     Barrier moved = b;
+    moved.listed = false;
     moved.begin = begin;
     moved.end = begin + (b.end - b.begin);
     kept.Push(moved);

@@ -15,6 +15,7 @@
 #include "absl/functional/function_ref.h"
 #include "node/api/node.h"
 #include "node/net/connections.h"
+#include "node/replies/outcome_waits.h"
 #include "node/runtime/event_loop.h"
 #include "node/shards/commit_points.h"
 #include "node/shards/home_shards.h"
@@ -54,6 +55,7 @@ class CommitQueue {
   bool on_disk() const { return points_.on_disk(); }
   uint32_t shard_count() const { return shards_.count(); }
   bool awaits_replicas() const { return points_.awaits_replicas(); }
+  OutcomeWaits& outcomes() { return outcomes_; }
   LogWaits& waits() { return waits_; }
   storage::Log* log(uint32_t shard) const { return shards_.at(shard).last_log(); }
   // Why this storage shard cannot store the writes that have run, or empty.
@@ -128,6 +130,10 @@ class CommitQueue {
   void HoldSeveral(ClientSession& s, size_t begin, std::span<const LogPoint> points);
   bool NeedsProbe(const ClientSession& s, const LogPoint& point, LeaseCheck* lease);
   void AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, LeaseCheck* lease, bool may_merge);
+  // Whether the session's fenced replies go to OutcomeWaits if this node is replaced. The entry node of proxy-port
+  // would take a redirection for the reply of a script.
+  bool Resolves(const ClientSession& s) const { return resolves_ && s.relay == nullptr; }
+  void PopBarrier(ClientSession& s);
   void PushBarrier(ClientSession& s, Barrier barrier);
   // The session's first barrier must be a refusal. Sets that barrier's commit point to that of the last write that the
   // refusal still waits for.
@@ -149,6 +155,8 @@ class CommitQueue {
   CommitFailure FailureOf(uint32_t shard) const {
     return failures_[shard].empty() ? failing_ : CommitFailure{failures_[shard]};
   }
+  // For a session that leaves OutcomeWaits without an outcome.
+  void FailFenced(ClientSession& s);
   void FailReplies(uint32_t shard, LogWaits::Queue replies);
   void FailBarriers(ClientSession& s, uint32_t shard);
   // Puts the error in the place of each reply whose barrier `fails`.
@@ -173,7 +181,8 @@ class CommitQueue {
   // By shard, a commit point that was reached under the present topology and configuration, while this node led.
   std::vector<storage::Lsn> known_committed_;
   CommitFailure failing_;  // during FailUnconfirmed
-  bool logged_ = false;
+  OutcomeWaits outcomes_{loop_, &shards_, home_, connections_, meter_, [this](ClientSession& s) { FailFenced(s); }};
+  bool logged_ = false, resolves_ = false;
   std::atomic<bool> awaits_acks_{false}, acks_{false}, replies_wait_{false};
   std::vector<QueueHead> heads_;  // by queue
 };

@@ -1,6 +1,7 @@
 #include "node/shards/copy_board.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace skein::node {
 
@@ -26,6 +27,17 @@ void CopyBoard::OnProbeAnswer(uint64_t term, uint64_t copy, uint64_t probe, bool
     if (progress != nullptr && progress->term == term && progress->copy == copy)
       progress->OnProbeAnswer(probe, promise);
   }
+}
+
+void CopyBoard::SaveHistory(uint64_t term, uint32_t shard, std::vector<storage::Reign> history) {
+  const storage::MutexLock lock(&mutex_);
+  histories_[shard] = {term, std::move(history)};
+}
+
+std::vector<storage::Reign> CopyBoard::SavedHistory(uint64_t term, uint32_t shard) const {
+  const storage::MutexLock lock(&mutex_);
+  const auto found = histories_.find(shard);
+  return found != histories_.end() && found->second.term == term ? found->second.reigns : std::vector<storage::Reign>();
 }
 
 std::vector<bus::ReplicaReport> CopyBoard::Report(int64_t now_ms) const {

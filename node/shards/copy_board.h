@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "node/shards/commit_ceiling.h"
 #include "storage/base/mutex.h"
 #include "storage/base/types.h"
+#include "storage/log/record.h"
 
 namespace skein::node {
 
@@ -56,6 +58,10 @@ class CopyBoard {
   bool confirms_applied() const { return confirms_applied_.load(); }
   bool SetConfirmsApplied(bool yes) { return confirms_applied_.exchange(yes) != yes; }
 
+  // The history that a storage shard's log had when this node's last term ended. It is empty if none has been saved.
+  void SaveHistory(uint64_t term, uint32_t shard, std::vector<storage::Reign> history);
+  std::vector<storage::Reign> SavedHistory(uint64_t term, uint32_t shard) const;
+
   CommitCeiling& ceiling() { return ceiling_; }
 
  private:
@@ -64,7 +70,13 @@ class CopyBoard {
     std::string node_id;
   };
 
+  struct History {
+    uint64_t term = 0;
+    std::vector<storage::Reign> reigns;
+  };
+
   mutable storage::Mutex mutex_;
+  std::map<uint32_t, History> histories_ ABSL_GUARDED_BY(mutex_);  // by storage shard
   std::vector<Entry> entries_ ABSL_GUARDED_BY(mutex_);
   CommitCeiling ceiling_;
   std::atomic<bool> confirms_applied_{false};

@@ -208,8 +208,10 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   const bool whole = work.whole || SpansSlots(*work.spec, work.multiple_keys);
   const bool waits = waiting != nullptr && waiting->awaited.has_value();
   if (!waits || !shared_.active()) CountLocked(1);
-  return {waits ? WorkResult::kWaits : WorkResult::kRan, RefusalKind::kNone,
-          PointOf(host, whole ? storage::kNoSlot : work.slot, end, may_write)};
+  ShardDone done{waits ? WorkResult::kWaits : WorkResult::kRan};
+  FindPoint(host, whole ? storage::kNoSlot : work.slot, end, may_write, &done.point);
+  done.point.SetOnlyLogs(work.slot);
+  return done;
 }
 
 // ---- Units
@@ -262,6 +264,7 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
     const bool write = (work.judged_as->flags & kFlagWrite) != 0 || (unit_.may_write && end != 0);
     points.push_back(PointOf(*host, keyed && !whole ? work.slot : storage::kNoSlot, end, write));
     points.back().read_only = !unit_.may_write;
+    points.back().SetOnlyLogs(work.slot);
     if (!shared_.active()) host->PublishLibraries();  // before any lock is released
     if (unit_.may_write) AfterWrite(*host);
     if (!keyed || !unit_.timed.has_value() || host->shared_state().slot_stats == nullptr) continue;
@@ -277,6 +280,7 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
                       .fenced = points.front().fenced,
                       .need = libraries.libraries_end(),
                       .probes = false});
+    points.back().SetOnlyLogs(work.slot);
   }
   unit_.hosts.clear();
   unit_.timed.reset();

@@ -62,10 +62,8 @@ storage::Lsn QuorumCommit::Confirmed(const CommitInputs& in, uint32_t shard, sto
   return CountsReplicas(in) ? fallback_->Confirmed(in, shard, synced) : synced;
 }
 
-// Replies wait for as long as the removal of a failed copy can take.
 CommitFailure QuorumCommit::OnTick(const CommitInputs& in, HasWaited waited) {
-  constexpr int64_t kDecisionMs = 1000;
-  return waited(2 * in.node_timeout_ms + kDecisionMs) ? kCopySilent : CommitFailure();
+  return waited(LongestWaitMs(in.node_timeout_ms)) ? kCopySilent : CommitFailure();
 }
 
 }  // namespace skein::node

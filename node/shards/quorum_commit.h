@@ -13,6 +13,12 @@
 
 namespace skein::node {
 
+// Replies wait for as long as the removal of a failed copy can take.
+constexpr int64_t LongestWaitMs(int64_t node_timeout_ms) {
+  constexpr int64_t kDecisionMs = 1000;
+  return 2 * node_timeout_ms + kDecisionMs;
+}
+
 // Tells whether this node is still the elected primary. A reply that is `fenced` (see LogPoint) is valid only if so,
 // whichever policy is in force by the time it could be sent.
 class TermFence {
@@ -24,6 +30,7 @@ class TermFence {
   CommitFailure Preview(const bus::Topology& next) const;
   CommitFailure Apply(const bus::Topology& topology, uint32_t shards);
 
+  uint64_t term() const { return term_; }
   bool governed() const { return governed_; }
   // This node is the primary of a governed group, whether or not it is still elected.
   bool active() const { return active_; }

@@ -98,6 +98,17 @@ struct LogPoint {
   storage::Lsn wrote = 0;  // the end of the record that was appended; 0: none
   bool probes = true;      // false: another point of the same reply proves that the node is still the primary
   bool read_only = false;  // the command could not have written, so quorum-reads applies to it
+  // The command has changed nothing but what the points of its reply have logged. Only then do the next fields apply.
+  bool only_logs = false;
+  uint16_t slot = storage::kNoSlot;  // to which a client would be redirected
+  storage::Lsn wrote_after = 0;      // with `wrote`, which may be the end of a later record: an LSN before its own end
+
+  // Call when `wrote` is the end of the command's own record.
+  void SetOnlyLogs(uint16_t of_slot) {
+    only_logs = true;
+    slot = of_slot;
+    wrote_after = wrote - 1;
+  }
 };
 using LogPoints = absl::InlinedVector<LogPoint, 2>;
 

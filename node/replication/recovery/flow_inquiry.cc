@@ -14,8 +14,8 @@ constexpr int64_t kAnswerPatienceMs = 2000;
 
 }  // namespace
 
-FlowInquiry::FlowInquiry(LoopReplication* loop, Upstream peer, role::Answered answer)
-    : loop_(loop), peer_(std::move(peer)), answer_(std::move(answer)) {}
+FlowInquiry::FlowInquiry(LoopReplication* loop, Upstream peer, uint32_t shard, Report report)
+    : loop_(loop), peer_(std::move(peer)), shard_(shard), report_(std::move(report)) {}
 
 void FlowInquiry::Begin() {
   begun_ms_ = loop_->now_mono_ms();
@@ -29,23 +29,23 @@ void FlowInquiry::Begin() {
 }
 
 LogsyncRequest FlowInquiry::Request() const {
-  LogsyncRequest r = NewRequest(loop_->node(), answer_.shard);
+  LogsyncRequest r = NewRequest(loop_->node(), shard_);
   r.kind = LogsyncRequest::Kind::kAsk;
   return r;
 }
 
 void FlowInquiry::OnFailed(const std::string& why) {
   if (why != error_) {
-    LOG(INFO) << "shard " << answer_.shard << ": asking " << peer_.host << ":" << peer_.port << ": " << why;
+    LOG(INFO) << "shard " << shard_ << ": asking " << peer_.host << ":" << peer_.port << ": " << why;
   }
   error_ = why;
   dial_.reset();
   next_ms_ = loop_->now_mono_ms() + kPauseMs;
-  loop_->events().OnAnswer(answer_);
+  over_ = report_(nullptr);
 }
 
 void FlowInquiry::OnAnswered(FlowDial::Answered answered) {
-  LogsyncAnswer& a = answered.answer;
+  const LogsyncAnswer& a = answered.answer;
   if (a.kind == LogsyncAnswer::Kind::kShape) {
     const DataShape shape{a.shards, a.databases};
     OnFailed("its data set has " + std::to_string(shape.shards) + " shards and " + std::to_string(shape.databases) +
@@ -54,15 +54,11 @@ void FlowInquiry::OnAnswered(FlowDial::Answered answered) {
   }
   if (a.kind != LogsyncAnswer::Kind::kKnows) return OnFailed("unexpected reply to LOGSYNC");
   dial_.reset();
-  answer_.log = VersionOf(a.history, a.end);
-  answer_.end = a.end;
-  answer_.follows = std::move(a.follows);
-  answer_.snapshot_ms = a.snapshot_ms;
-  loop_->events().OnAnswer(answer_);
+  over_ = report_(&a);
 }
 
 void FlowInquiry::Tick() {
-  if (answer_.log.has_value()) return;
+  if (over_) return;
   const int64_t now = loop_->now_mono_ms();
   if (dial_ != nullptr && now - begun_ms_ > kAnswerPatienceMs) {
     dial_.reset();

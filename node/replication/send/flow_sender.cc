@@ -119,6 +119,9 @@ void FlowSender::Start() {
     if (log != nullptr && !copy.origins().foreign(host_->index)) {
       answer.end = log->end();
       answer.history = following ? log->history() : ClaimedHistory();
+      const bool leads = !following && loop_->home().routing().governs() && loop_->home().topology()->quorum.leading;
+      if (leads && loop_->commits().gating())
+        answer.committed = std::max<storage::Lsn>(1, loop_->exports().Limit(*host_, log->end()));
     }
     answer.follows = *follows;
     answer.transient = !loop_->config().appendonly && EffectiveSave(loop_->config()).empty();

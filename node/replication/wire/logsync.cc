@@ -12,6 +12,7 @@ namespace {
 constexpr size_t kWords = 10;
 constexpr size_t kMaxAddress = 256;
 constexpr std::string_view kTransientSuffix = " transient", kSupersedesWord = " supersedes ";
+constexpr std::string_view kCommittedWord = " committed ";
 // What a manifest can say.
 constexpr uint64_t kMaxShards = 1024, kMaxDatabases = storage::kWholeDatabase - 1;
 
@@ -144,6 +145,8 @@ std::string EncodeAnswer(const LogsyncAnswer& a) {
     if (a.version >= kMessagesFlowVersion && a.transient) line += kTransientSuffix;
     if (a.version >= kMessagesFlowVersion && !a.superseded_reign.empty())
       absl::StrAppend(&line, std::string(kSupersedesWord), a.superseded_reign);
+    if (a.version >= kLeaseFlowVersion && a.committed != 0)
+      absl::StrAppend(&line, std::string(kCommittedWord), a.committed);
   }
   return line;
 }
@@ -175,6 +178,10 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
     if (!Number(TakeUntil(&line, ' '), &a.shards, kMaxShards) || a.shards == 0) return bad();
     if (!Number(line, &a.databases, kMaxDatabases) || a.databases == 0) return bad();
   } else if (a.kind == LogsyncAnswer::Kind::kKnows) {
+    if (const size_t at = line.find(kCommittedWord); a.version >= kLeaseFlowVersion && at != line.npos) {
+      if (!Number(line.substr(at + kCommittedWord.size()), &a.committed) || a.committed == 0) return bad();
+      line = line.substr(0, at);
+    }
     if (const size_t at = line.find(kSupersedesWord); a.version >= kMessagesFlowVersion && at != line.npos) {
       a.superseded_reign = line.substr(at + kSupersedesWord.size());
       if (!storage::ParseReignId(a.superseded_reign).has_value()) return bad();

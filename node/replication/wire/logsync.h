@@ -24,7 +24,7 @@ inline constexpr uint32_t kFlowVersion = 9;
 inline constexpr uint32_t kOldestFlowVersion = 8;
 // From this version on, a replica accepts Pub/Sub messages, and is told whether its primary is transient.
 inline constexpr uint32_t kMessagesFlowVersion = 9;
-// From this version on, a replica gives promises for read leases.
+// From this version on, a replica gives promises for read leases, and is told the commit point when it asks.
 inline constexpr uint32_t kLeaseFlowVersion = 9;
 
 // The highest record level (storage/log/effect.h) that a replica of this flow version, or a member with these
@@ -78,6 +78,7 @@ struct LogsyncAnswer {
   storage::UnixMillis snapshot_ms = 0;
   bool transient = false;        // kKnows, from version 9: the node has neither an AOF nor save points
   std::string superseded_reign;  // kKnows, from version 9: see DataOrigin
+  storage::Lsn committed = 0;    // kKnows, from version 9: the commit point of an elected primary; otherwise 0
   std::string primary_id;        // 40 hex digits
 };
 // A line without its end, as a status reply holds it.
