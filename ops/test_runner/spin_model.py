@@ -98,7 +98,8 @@ def _search(search: Search) -> tuple[bool, str, str]:
         _tool(folder, "spin", "-a", *search.macros, search.model)
         _tool(folder, "cc", "-w", *(["-O0", "-DBFS"] if shortest else ["-O1"]), "-DSAFETY", "-DNOREDUCE",
               "-DMEMLIM=%d" % MEMORY_MIB, "-o", "pan", "pan.c")
-        report = _tool(folder, "./pan", "-E", "-n", "-w22" if search.removed else "-w24")
+        report = _tool(folder, "./pan", "-E", "-n", "-w22" if search.removed else "-w24",
+                       *(["-m1000000"] if search.model == READS else []))
         if re.search(r"^pan:\d+: assertion violated", report, re.MULTILINE):
             trail = _tool(folder, "spin", "-t", "-T", "-B", *search.macros, search.model).splitlines()
             steps = [line for line in trail if not line.startswith("spin")]

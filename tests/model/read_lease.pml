@@ -34,7 +34,7 @@ typedef Replica {
   bool member;             /* in the newest configuration */
   bool awaited, listed;    /* the primary waits for it; the primary knows that it is a member */
   bool old, lost;          /* it runs 0.5.0; it has lost its copy, and so answers nothing that counts */
-  bool probed, answered;   /* a probe or an answer is on its way */
+  bool probed, answered;   /* a probe or its answer is on its way; a new probe replaces it */
   byte probe, answer;      /* what is left of the lease that these would give */
   byte lease;              /* at the primary */
   byte promise             /* at the replica */
@@ -64,7 +64,7 @@ inline reply(n, promises) {
 
 inline replica_step(n) {
   if
-  :: r[n].probed = true; r[n].probe = LEASE_TICKS
+  :: r[n].probed = true; r[n].probe = LEASE_TICKS; r[n].answered = false; r[n].answer = 0
   :: r[n].probed && !r[n].lost && !(winner == n && closed) -> reply(n, true); printf("%d answers on a flow\n", n)
   :: r[n].probed && !r[n].lost && winner != n -> reply(n, ON(BUS)); printf("%d answers over the bus\n", n)
   :: r[n].answered ->
@@ -79,17 +79,17 @@ inline replica_step(n) {
   /* The primary changes the members, which fails once a successor has been elected. */
   :: !r[n].awaited -> r[n].awaited = true; printf("%d is awaited\n", n)
   :: r[n].awaited && !r[n].member && winner == NOBODY -> r[n].member = true; printf("%d is added\n", n)
-  :: r[n].member && r[n].awaited && !r[n].listed -> r[n].listed = true
+  :: !ON(JOIN) && r[n].member && r[n].awaited && !r[n].listed -> r[n].listed = true
   :: r[n].member && winner == NOBODY -> r[n].member = false; r[n].listed = false; printf("%d is removed\n", n)
   :: r[n].awaited && (!r[n].member || !ON(LEAVE)) -> r[n].awaited = false; printf("%d is no longer awaited\n", n)
   :: r[n].member && !r[n].lost && winner == NOBODY ->
-     winner = n; phase = elected; agreed = resigned; printf("%d is elected\n", n)
+     winner = n; phase = elected; agreed = resigned && !ON(PLANNED); printf("%d is elected\n", n)
   fi
 }
 
 init {
   atomic {
-    r[0].member = true; r[0].awaited = true; r[0].listed = true;
+    r[0].member = true; r[0].awaited = true; r[0].listed = !ON(JOIN);
     if :: r[0].old = true :: skip fi
   }
   do
@@ -110,7 +110,7 @@ init {
   :: atomic {
        phase == elected && (closed || !ON(CLOSED)) ->
        phase = waiting;
-       wait = (ON(PROMISE) && (ON(PLANNED) || !agreed) -> r[winner].promise : 0)
+       wait = (ON(PROMISE) && !agreed -> r[winner].promise : 0)
      }
   :: atomic { phase == waiting && closed && wait == 0 -> phase = serving; printf("the winner serves\n") }
   :: atomic { !ON(FRESH) -> cached = HOLDS }

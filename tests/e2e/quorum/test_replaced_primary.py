@@ -1,6 +1,7 @@
 """write-commit in-sync: a replaced primary tells its waiting clients what has become of their commands."""
 
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -8,7 +9,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.node_faults import Network
-from support.quorum import PATIENT, QUORUM_TIMEOUT_ONLY, await_writable, form, logs
+from support.quorum import PATIENT, QUORUM_TIMEOUT_ONLY, await_in_sync, await_verified, await_writable, form, logs
 from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.slow]
@@ -99,3 +100,40 @@ def test_a_write_stays_in_doubt_if_the_successor_is_unreachable(network: Network
     writer = execute(primary, primary.client(), ("INCR", "b"))
     force_failover(replica)
     assert writer.raw_reply().startswith(b"-INDOUBT The write may or may not")
+
+
+def write_until_refused(client: resp.Client, prefix: str, depth: int) -> dict[str, bytes]:
+    """Keeps `depth` increments of new keys in flight, and returns their replies."""
+    replies: dict[str, bytes] = {}
+    sent, refused = 0, False
+    while not refused or len(replies) < sent:
+        if not refused and sent - len(replies) <= depth // 2:
+            client.send_raw(b"".join(resp.encode("INCR", "%s:%d" % (prefix, sent + i)) for i in range(depth)))
+            sent += depth
+        key = "%s:%d" % (prefix, len(replies))
+        replies[key] = client.raw_reply()
+        refused |= replies[key].startswith(b"-")
+    return replies
+
+
+def test_outcomes_are_true_under_load(network: Network) -> None:
+    """Two loops share the storage shards, and the failover cuts each log among the records that are in flight."""
+    primary, replica, _ = form(network.make_node, 1, 1, 1, write_commit="in-sync", clients_per_loop=1, **PATIENT)
+    for turn in range(4):
+        network.delay([primary, replica], [primary, replica], 0.01)
+        with ThreadPoolExecutor(8) as pool:
+            writers = [pool.submit(write_until_refused, primary.client(), "%d:%d" % (turn, c), 1 + 2 * c)
+                       for c in range(8)]
+            await_that(lambda: value_at(replica, "%d:0:5" % turn) == b"1")
+            force_failover(replica)
+        network.heal()
+        replies = {key: reply for writer in writers for key, reply in writer.result().items()}
+        primary, replica = replica, primary
+        await_writable(primary)
+        with primary.client() as client:
+            for (key, reply), value in zip(replies.items(), client.pipeline([("GET", key) for key in replies])):
+                if not reply.startswith(b"-INDOUBT The write may"):
+                    assert value == (b"1" if reply == b":1\r\n" else None), (key, reply)
+        await_that(lambda: replica.info("replication").get("master_link_status") == "up")
+        await_in_sync(primary, replica)
+        await_verified(replica)
