@@ -21,7 +21,7 @@ import jobs
 import options as command_line
 import plan
 from faults import catalogue
-from fleet import IN_MEMORY
+from fleet import IN_MEMORY, IN_SYNC
 from needs import Need
 from production import command as production
 from rounds import Job, Result, Round
@@ -37,6 +37,7 @@ CONFIGURATIONS = {
     "disk": (installation.skein_node, ["--write-commit=disk"]),
     "memory": (installation.skein_node, ["--write-commit=memory"]),
     IN_MEMORY: (installation.skein_node, ["--write-commit=" + IN_MEMORY]),
+    IN_SYNC: (installation.skein_node, ["--write-commit=" + IN_SYNC]),
     "no-aof": (installation.skein_node, ["--write-commit=memory", "--set=appendonly=no", "--set=save=3600 1"])}
 # Replicas stay in their groups.
 COMMON = ["--linearizable", "--timeout=1000", "--rate=100", "--calm=0.2", "--set=cluster-migration-barrier=100",
@@ -48,9 +49,11 @@ def faults_of(configuration: str, unsharded: bool = False) -> list[str]:
     short = [] if configuration in ("disk", "memory", "no-aof") else catalogue.campaign(configuration == "quorum")
     if configuration == IN_MEMORY:
         short = catalogue.in_memory_campaign()
+    if configuration == IN_SYNC:
+        short = catalogue.in_sync_campaign()
     if unsharded and short:
         short = [name for name in short if Need.MOVE not in catalogue.FAULTS[name].needs] + catalogue.KINDS["witnesses"]
-    if configuration in ("redis", "valkey", IN_MEMORY):
+    if configuration in ("redis", "valkey", IN_MEMORY, IN_SYNC):
         return short
     return [*short, *catalogue.RECOVERY, *(catalogue.KINDS["partial"] if configuration == "quorum" else ())]
 

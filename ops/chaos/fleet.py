@@ -10,8 +10,8 @@ from needs import Need
 from node import Node, Row
 from targets.net import Network
 
-IN_MEMORY = "quorum-memory"
-QUORUM_MODES = ("quorum", IN_MEMORY)
+IN_MEMORY, IN_SYNC = "quorum-memory", "in-sync"
+QUORUM_MODES = ("quorum", IN_MEMORY, IN_SYNC)
 Roles = dict[Node, list[Node]]  # the replicas of each primary that has slots
 
 
@@ -81,10 +81,11 @@ class Fleet:
         """Learns what the servers and the shape of the cluster allow."""
         roles = self.roles()
         atomic = all(node.accepts("CLUSTER", "GETSLOTMIGRATIONS") for node in roles)
-        by_key = not self.quorum and all(node.accepts("COMMAND", "GETKEYS", "MIGRATE", "host", 1, "key", 0, 1)
-                                         for node in roles)
+        by_key = all(node.accepts("COMMAND", "GETKEYS", "MIGRATE", "host", 1, "key", 0, 1) for node in roles)
         logs = all(node.info("persistence").get("aof_enabled") == "1" for node in self.data_nodes)
         in_memory = any(node.setting("write-commit") == IN_MEMORY for node in self.data_nodes)
+        unsynced = any(node.setting("write-commit") == IN_SYNC and node.setting("appendfsync") != "always"
+                       for node in self.data_nodes)
         found = {Need.REPLICAS: all(roles.values()), Need.SHARDS: len(roles) >= 3, Need.ATOMIC: atomic,
                  Need.MAJORITY: len(self.nodes if self.unsharded else roles) >= 3,
                  Need.UNSHARDED: self.unsharded, Need.WITNESS: bool(self.witnesses),
@@ -92,7 +93,8 @@ class Fleet:
                  Need.PROMISE: self.quorum,
                  Need.QUORUM: all("cluster_quorum_state" in node.cluster_info() for node in self.nodes),
                  Need.LOG: logs and not in_memory, Need.LOG_OR_IN_MEMORY: logs or in_memory,
-                 Need.IN_MEMORY: in_memory and self.quorum, Need.RESTART_ALL: not in_memory}
+                 Need.IN_MEMORY: in_memory and self.quorum, Need.RESTART_ALL: not in_memory,
+                 Need.UNPLUG_ALL: not in_memory and not unsynced}
         self.lacks = {need: why for need, why in self.lacks.items() if not found.get(need)}
 
     def all_set(self, directive: str, value: str) -> bool:

@@ -13,7 +13,7 @@ import page
 import plan
 from errors import describe
 from faults import catalogue
-from fleet import QUORUM_MODES
+from fleet import IN_SYNC, QUORUM_MODES
 from judge.history import LOSSES, Finding, Verdict
 from judge.linear import VANISHED
 from judge.survival import COMMON_KEY_LOST
@@ -114,7 +114,7 @@ class Job:
         self._shape, self._keep = (replicas, witness), bool(self._options.keep)
         self._folder = pathlib.Path(tempfile.mkdtemp(prefix="skein-chaos-")).resolve()
         self._undo.add("delete the folder", lambda: None if self._keep else shutil.rmtree(self._folder))
-        wanted = {Need.CLOCK, Need.POWER, *([Need.DISK] if self._options.write_commit == "quorum" else [])}
+        wanted = {Need.CLOCK, Need.POWER, *([Need.DISK] if self._options.write_commit in ("quorum", IN_SYNC) else [])}
         if self._options.only:
             wanted = {need for fault in plan.wanted(self._options) for need in fault.needs}
         options = copy.copy(self._options)

@@ -57,3 +57,10 @@ def in_memory_campaign() -> list[str]:
     names = [*CAMPAIGN, *KINDS["restarts"], *KINDS["partial"], "switch-quorum",
              *(one.name for one in stalls.FAULTS if not one.name.endswith("kill-primary"))]
     return [name for name in names if not {Need.RESTART_ALL, Need.DISK} & set(FAULTS[name].needs)]
+
+
+def in_sync_campaign() -> list[str]:
+    """The faults that leave one copy its power. Slots also move key by key, and whole shards are killed."""
+    names = [*CAMPAIGN, *KINDS["partial"], "kill-pair", "kill-everything", "move-key-by-key", "move-and-kill-source",
+             "move-and-kill-target", "move-and-kill-both", "move-and-kill-everything"]
+    return [name for name in names if Need.UNPLUG_ALL not in FAULTS[name].needs]

@@ -10,7 +10,7 @@ from typing import Callable, ContextManager, Iterator
 from faults import clocks, moves, wipes
 from faults.fault import FAILOVER, Fault, fault
 from faults.victims import ALONE_SECONDS, Victims
-from fleet import names
+from fleet import Fleet, names
 from needs import Need
 from node import Node
 from scene import Scene
@@ -121,9 +121,16 @@ RESTARTS = [name for name in DISTURBANCES if name.startswith(("kill", "unplug"))
 WHOLE_SHARD = "unplug-group"
 
 
-def choices(in_memory: bool, second: bool) -> list[str]:
-    """The disturbances that spare the data of at least one in-sync copy."""
-    unsafe = (RESTARTS if second else [WHOLE_SHARD]) if in_memory else []
+def destructive(fleet: Fleet) -> list[str]:
+    """The disturbances after which the victim's copy is no longer in sync, although it has kept its directory."""
+    if fleet.can(Need.UNPLUG_ALL):
+        return []
+    return RESTARTS if fleet.can(Need.IN_MEMORY) else [name for name in RESTARTS if name.startswith("unplug")]
+
+
+def choices(destroying: list[str], second: bool) -> list[str]:
+    """The disturbances that spare the data of at least one in-sync copy, if `destroying` are destructive."""
+    unsafe = [name for name in destroying if second or name == WHOLE_SHARD]
     return [name for name in (SECOND if second else DISTURBANCES) if name not in unsafe]
 
 
@@ -135,7 +142,7 @@ def _restart_witnesses(victims: Victims) -> str:
 
 def _disturb(scene: Scene, primary: Node, first: str, second: str = "", must_resume: bool = False) -> str:
     victims = Victims(scene, primary)
-    if scene.fleet.can(Need.IN_MEMORY) and first in RESTARTS:
+    if first in destructive(scene.fleet):
         wipes.await_other_copies(scene, primary)
     with contextlib.ExitStack() as stack:
         words = [stack.enter_context(DISTURBANCES[first][1](victims))]
@@ -160,8 +167,8 @@ def _variants(name: str) -> Iterator[Fault]:
 
     def with_another(scene: Scene) -> str:
         return _disturb(scene, scene.primary(), name,
-                        scene.random.choice(choices(scene.fleet.can(Need.IN_MEMORY), second=True)))
-    about, needs = DISTURBANCES[name][0], (*MIX, Need.RESTART_ALL) if name == WHOLE_SHARD else MIX
+                        scene.random.choice(choices(destructive(scene.fleet), second=True)))
+    about, needs = DISTURBANCES[name][0], (*MIX, Need.RESTART_ALL, Need.UNPLUG_ALL) if name == WHOLE_SHARD else MIX
     yield Fault(name + "-alone", "mixes", about + ".", alone, needs)
     yield Fault(name + "-and-another", "mixes", about + "; a second fault follows.", with_another, needs)
 
@@ -186,5 +193,5 @@ def cut_link_and_kill_primary(scene: Scene) -> str:
 @fault(*MIX, *moves.MOVE)
 def move_and_another(scene: Scene) -> str:
     """Disturbs the source shard or the target shard of a move with a random short fault."""
-    return moves.during_move(scene, lambda *sides: _disturb(
-        scene, scene.random.choice(sides), scene.random.choice(choices(scene.fleet.can(Need.IN_MEMORY), second=False))))
+    spare = choices(destructive(scene.fleet), second=False)
+    return moves.during_move(scene, lambda *sides: _disturb(scene, scene.random.choice(sides), scene.random.choice(spare)))

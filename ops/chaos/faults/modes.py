@@ -6,7 +6,7 @@ from typing import Iterator, Sequence
 
 from errors import await_true
 from faults.fault import fault
-from fleet import IN_MEMORY, QUORUM_MODES, names
+from fleet import IN_MEMORY, IN_SYNC, QUORUM_MODES, names
 from needs import Need
 from node import Node
 from scene import Scene
@@ -25,8 +25,10 @@ def switch(scene: Scene, mode: str) -> float:
     set_mode(scene, scene.random.sample(fleet.nodes, len(fleet.nodes)), mode)
     fleet.quorum = mode in QUORUM_MODES
     fleet.await_well()
-    if fleet.quorum:  # Between the two quorum modes, only this field changes.
+    if fleet.quorum:  # Between the quorum modes, only this field changes.
         kind = "memory" if mode == IN_MEMORY else "disk"
+        if mode == IN_SYNC and not fleet.all_set("appendfsync", "always"):
+            kind = "aof"
         await_true(lambda: all(node.cluster_info()["cluster_quorum_copy_kind"] == kind
                                for node in fleet.data_nodes), fleet.patience, "not every copy has switched to " + mode)
     took = time.monotonic() - began

@@ -93,7 +93,9 @@ def _there_and_back(scene: Scene, atomic: bool) -> str:
 
 def during_move(scene: Scene, strike: Callable[[Node, Node], str]) -> str:
     """`strike` gets the source and the target, and returns when all nodes are back."""
-    atomic = scene.fleet.can(Need.ATOMIC)
+    # Only the quorum modes promise that a move key by key loses nothing in a failover.
+    by_key = scene.fleet.quorum and scene.fleet.can(Need.BY_KEY) and scene.random.random() < 0.5
+    atomic = scene.fleet.can(Need.ATOMIC) and not by_key
     out, back = round_trip(scene, atomic)
     delayed = atomic and scene.fleet.can(Need.DELAY)
     if delayed:

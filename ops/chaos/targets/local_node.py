@@ -142,8 +142,10 @@ class LocalNode(Node):
         spared = [self._server.log, self._disk.control, self.folder / "clock"]
         if not self.setup.skein:  # Redis does not always sync it before the rename, and would not start again.
             spared.append(self.folder / "nodes.conf")
-        return power.drop_unsynced(
+        dropped = power.drop_unsynced(
             [path for path in sorted(self.folder.rglob("*")) if path.is_file() and path not in spared], chance)
+        power.change_boot(self.folder)
+        return dropped
 
     def set_disk(self, *lines: str) -> None:
         """Lines for faulty_disk.c; none: the disk is sound."""

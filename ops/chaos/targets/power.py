@@ -8,6 +8,7 @@ import os
 import pathlib
 import random
 import struct
+import uuid
 from typing import Iterable
 
 SOURCE = pathlib.Path(__file__).with_suffix(".c")
@@ -46,3 +47,10 @@ def drop_unsynced(files: Iterable[pathlib.Path], chance: random.Random) -> int:
             os.setxattr(path, _ATTRIBUTE, struct.pack("q", kept))
             dropped += used - kept
     return dropped
+
+
+def change_boot(folder: pathlib.Path) -> None:
+    """The kernel's boot ID cannot change here, so this changes the one that a stopped node has saved."""
+    mark = folder / "copy-unsynced"
+    if mark.exists() and mark.read_bytes() == pathlib.Path("/proc/sys/kernel/random/boot_id").read_bytes():
+        mark.write_text("%s\n" % uuid.uuid4(), "ascii")

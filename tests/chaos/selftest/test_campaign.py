@@ -51,8 +51,8 @@ def test_the_memory_campaign_never_restarts_the_last_copy(tmp_path: pathlib.Path
         faults = set(campaign.faults_of("quorum-memory", unsharded))
         assert {"switch-quorum", "switch-and-unplug", "kill-primary-and-another", "closed-port-replica"} <= faults
         assert not {"unplug-group-alone", "cut-link-and-kill-primary", "stall-acks-kill-primary"} & faults
-    assert "unplug-group" not in mixes.choices(in_memory=True, second=False)
-    assert mixes.choices(in_memory=True, second=True) == [
+    assert "unplug-group" not in mixes.choices(mixes.RESTARTS, second=False)
+    assert mixes.choices(mixes.RESTARTS, second=True) == [
         "pause-primary", "pause-replica", "mute-primary", "deafen-primary", "cut-link", "clock-jump", "failover"]
     assert "may restart the last in-sync copy" in rounds(tmp_path, "quorum-memory --only kill-cluster", 2)
 
