@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "bus/api/copy_kind.h"
+
 namespace skein::bus {
 
 // An idle replica acknowledges once a second, so a longer silence is unusual.
@@ -44,10 +46,9 @@ struct CopyReport {
   int64_t unread_ms = 0;      // answers of this age may not have been read yet, because a loop is busy
   // By storage shard, a value that changes whenever anything arrives from the primary.
   std::vector<uint64_t> input = {};
-  // The copy is in memory, so `folder` is valid only for this process, and `durable` may hold the applied LSNs.
-  bool in_memory = false;
-  bool asks_for_promise = false;  // with `probe`: see ReadLease
-  bool emptied = false;           // the copy in memory has deleted keys for a full synchronization that failed
+  CopyKind kind = CopyKind::kDisk;  // It decides what `durable` means.
+  bool asks_for_promise = false;    // with `probe`: see ReadLease
+  bool emptied = false;             // the copy in memory has deleted keys for a full synchronization that failed
 };
 
 }  // namespace skein::bus

@@ -84,6 +84,8 @@ struct EngineOptions {
   uint32_t min_replicas = 0;  // min-replicas-to-write
   // write-commit in-sync: a governed shard does not wait for an operator, and accepts what tools for Redis send.
   bool unattended = false;
+  // How many replicas stay in the in-sync set even if they fail.
+  uint32_t kept_replicas() const { return unattended ? 0 : min_replicas; }
   // cluster-quorum-timeout; 0: silence is judged by the node timeout alone.
   int64_t quorum_timeout_ms = 0;
   // Up to so many members, or voters, everything is looked at in each step; of more, what a step has not changed waits

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "bus/api/capabilities.h"
+#include "bus/api/copy_kind.h"
 #include "bus/api/database_placement.h"
 #include "bus/api/handicaps.h"
 #include "bus/api/intact_history.h"
@@ -197,11 +198,11 @@ struct QuorumStatus {
   std::vector<ShardConfiguration> groups;
 
   // ---- This node.
-  bool governed = false;          // its group follows configurations
-  bool leading = false;           // it is the elected primary of `term`
-  uint64_t term = 0;              // only flows of this term count; 0 unless governed
-  uint64_t copy = 0;              // the ID of its data; 0 if it has none
-  bool in_memory = false;         // see CopyReport
+  bool governed = false;  // its group follows configurations
+  bool leading = false;   // it is the elected primary of `term`
+  uint64_t term = 0;      // only flows of this term count; 0 unless governed
+  uint64_t copy = 0;      // the ID of its data; 0 if it has none
+  CopyKind copy_kind = CopyKind::kDisk;
   std::vector<uint64_t> awaited;  // while leading: the other copies that every reply waits for
   uint32_t good_replicas = 0;     // while leading: how many of them respond
   std::string stopped;            // why it does not serve although it is a primary

@@ -166,7 +166,7 @@ std::string Cluster::Command(NodeIndex node, const std::string& words) const {
 }
 
 std::string Cluster::Takeover(NodeIndex node) const {
-  const bool quorum = Configuration(node) != nullptr || Setting(node, "write-commit").starts_with("quorum");
+  const bool quorum = Configuration(node) != nullptr || Mode(node).governed;
   return Command(node, quorum ? "CLUSTER FAILOVER TAKEOVER ACCEPT-DATA-LOSS" : "CLUSTER FAILOVER TAKEOVER");
 }
 

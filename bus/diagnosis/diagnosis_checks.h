@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "bus/api/commit_modes.h"
 #include "bus/api/location.h"
 #include "bus/diagnosis/diagnosis.h"
 #include "bus/diagnosis/safeguards.h"
@@ -87,6 +88,7 @@ class Cluster {
   std::optional<int64_t> ClockOffsetMs(NodeIndex node) const;
   // One of kSharedSettings; empty if the node has not reported it.
   std::string Setting(NodeIndex node, const std::string& name) const;
+  const CommitMode& Mode(NodeIndex node) const { return CommitModeNamed(Setting(node, "write-commit")); }
 
   std::string Host(NodeIndex node) const;
   std::string Name(NodeIndex node) const;
@@ -132,8 +134,10 @@ bool CheckFormation(const Cluster& cluster, Findings* out);
 void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, Findings* out);
 // Whether a governed primary reports that its data is not an in-sync copy.
 bool HasLostCopy(const Cluster& cluster, NodeIndex primary);
-// Some node has write-commit quorum-memory, and none has quorum.
-bool CommitsInMemory(const Cluster& cluster);
+// The governed mode that the nodes have. If they differ, it is the first in kCommitModes. If none has one, it is
+// quorum.
+const CommitMode& GovernedMode(const Cluster& cluster);
+inline bool CommitsInMemory(const Cluster& cluster) { return GovernedMode(cluster).copy_ends_with_process; }
 // For a shard without a reachable node. `node` is its owner, or an orphan.
 Finding LostShard(const Cluster& cluster, NodeIndex node);
 // For a node with Topology::bootstrap_conflict.

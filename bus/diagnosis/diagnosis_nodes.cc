@@ -33,15 +33,17 @@ void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings*
   }
   if (by_value.size() < 2) return;
   const std::string_view name = shared.name;
-  const size_t quorum_modes = by_value.count("quorum") + by_value.count("quorum-memory");
-  if (name == "write-commit" && quorum_modes != 0 && quorum_modes < by_value.size()) return;  // see quorum-partial
+  const auto governed = [](const auto& entry) { return CommitModeNamed(entry.first).governed; };
+  // See quorum-partial.
+  if (name == "write-commit" && std::ranges::any_of(by_value, governed) && !std::ranges::all_of(by_value, governed))
+    return;
   // In a tie, the value that the primaries serve with is the smaller change.
   const auto weight = [&](const auto& entry) {
     return std::pair(entry.second.size(),
                      std::ranges::count_if(entry.second, [&](NodeIndex node) { return cluster[node].primary; }));
   };
   const bool needs_aof =
-      name == "appendonly" && cluster.topology().quorum.state != QuorumState::kOff && !CommitsInMemory(cluster);
+      name == "appendonly" && GovernedMode(cluster).needs_aof && cluster.topology().quorum.state != QuorumState::kOff;
   const std::string common = needs_aof ? "yes" : std::ranges::max_element(by_value, {}, weight)->first;
   std::string fix = absl::StrCat("Put one value, such as ", common, ", in every configuration file, and apply it.");
   std::vector<std::string> groups, commands;
@@ -198,8 +200,7 @@ void CheckSyncCost(const Cluster& cluster, Findings* out) {
   for (const NodeIndex node : cluster.Up(cluster.members())) {
     const proto::NodeStatus* const status = cluster.account(node);
     if (status == nullptr || status->storage_shards() < 2 || cluster[node].slot_count == 0) continue;
-    const std::string commit = cluster.Setting(node, "write-commit");
-    const bool always = commit == "disk" || commit == "quorum" || cluster.Setting(node, "appendfsync") == "always";
+    const bool always = cluster.Mode(node).always_syncs || cluster.Setting(node, "appendfsync") == "always";
     if (!always || cluster.Setting(node, "appendonly") != "yes") continue;
     costly.push_back(node);
     most = std::max(most, status->storage_shards());

@@ -50,7 +50,7 @@ void AssignSlots(const Cluster& cluster, NodeIndex on, const std::vector<SlotRan
   finding->commands.push_back(cluster.Command(on, words));
   // The former owner's claim must not win if it returns. ADDSLOTS raises the epoch only with a majority.
   if (cluster.topology().unsharded || !cluster.topology().quorum.groups.empty()) return;
-  if (cluster.Setting(on, "write-commit").starts_with("quorum")) return;
+  if (cluster.Mode(on).governed) return;
   finding->commands.push_back(cluster.Command(on, "CLUSTER BUMPEPOCH"));
 }
 

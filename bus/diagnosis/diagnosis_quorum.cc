@@ -98,6 +98,11 @@ Finding NoInSyncCopy(const Cluster& cluster, const Shard& shard, const std::stri
     if (!missing.empty())
       absl::StrAppend(&finding.fix, " Reconnect ", cluster.Names(missing), " without a restart if you can.");
   }
+  if (GovernedMode(cluster).unattended) {
+    finding.fix +=
+        " Neither is one whose host has stopped without a shutdown. The shard starts again by itself once all its "
+        "nodes are running or have been forgotten.";
+  }
   finding.fix += " Only if no in-sync copy will return, continue with the best data that is left.";
   finding.commands = {cluster.Takeover(copies.best())};
   finding.may_lose = absl::StrCat("ACKNOWLEDGED WRITES: all that ", cluster.Name(copies.best()), " lacks.", kOtherSide);
@@ -240,7 +245,14 @@ void CheckFitness(const Cluster& cluster, const proto::NodeStatus& primary, Node
 }
 
 void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
-  if (std::ranges::count_if(shard.configuration.members, [](NodeIndex node) { return node != kNobody; }) == 1) {
+  // An unattended shard without a replica that it would wait for is reported as no-replica or failover-disabled.
+  const auto passed_over = [&](NodeIndex node) {
+    return cluster.Mode(shard.primary).unattended && cluster[node].no_failover;
+  };
+  const bool expects_more =
+      !cluster.Mode(shard.primary).unattended || !std::ranges::all_of(shard.replicas, passed_over);
+  if (expects_more &&
+      std::ranges::count_if(shard.configuration.members, [](NodeIndex node) { return node != kNobody; }) == 1) {
     out->push_back({kRisk, "one-in-sync-copy", shard.name + " has only one in-sync copy, and stops if that fails",
                     shard.replicas.empty() ? "Restart the replica, or add an empty node as one."
                                            : "Wait until a replica has caught up, and check its progress.",
@@ -267,11 +279,15 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
            "slow-replica",
            absl::StrCat("Replica ", cluster.Name(replica), " confirms writes slowly, ",
                         member ? "and every write waits for it" : "so it was left out and cannot be elected"),
-           "Check its disk, its link, and whether clients run slow commands on it.",
+           absl::StrCat(
+               "Check its disk, its link, and whether clients run slow commands on it.",
+               cluster.Mode(shard.primary).unattended
+                   ? " If it is far away, set cluster-replica-no-failover yes on it, so that no write waits for it."
+                   : ""),
            {cluster.Command(replica, "INFO replication persistence")}});
       continue;
     }
-    if (member) continue;
+    if (member || passed_over(replica)) continue;
     out->push_back({kRisk,
                     "replica-not-in-sync",
                     absl::StrCat("Replica ", cluster.Name(replica), " is not in sync, so it cannot be elected"),
@@ -284,6 +300,7 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
 void CheckVoters(const Cluster& cluster, const Shard& shard, Findings* out) {
   const Nodes& voters = shard.configuration.voters;
   if (voters.size() == 1) {
+    if (shard.replicas.empty() && cluster.Mode(shard.primary).unattended) return;  // see no-replica
     out->push_back({kRisk,
                     "too-few-voters",
                     shard.name + " has a single voter, and cannot fail over without it",
@@ -314,34 +331,34 @@ void CheckMode(const Cluster& cluster, Findings* out) {
   }
   const Nodes without = Where(cluster.members(), [&](NodeIndex node) {
     const std::string level = cluster.Setting(node, "write-commit");
-    return !level.empty() && !level.starts_with("quorum");
+    return !level.empty() && !CommitModeNamed(level).governed;
   });
   const bool on = quorum.state == QuorumState::kOn;
   if (without.empty() && (on || cluster.owners().empty())) return;
+  const CommitMode& mode = GovernedMode(cluster);
+  const std::string setting = "write-commit " + std::string(mode.name);
   Finding finding{kRisk, "quorum-partial",
-                  on ? "write-commit quorum is in force, but not set on " + cluster.Names(without)
-                     : "write-commit quorum is not in force for every shard: " + quorum.waiting_for,
+                  on ? setting + " is in force, but not set on " + cluster.Names(without)
+                     : setting + " is not in force for every shard: " + quorum.waiting_for,
                   "Set it on every node and in every configuration file, and let migrations end. To switch it off "
                   "instead, set another level on every node."};
-  const bool in_memory = CommitsInMemory(cluster);
   for (const NodeIndex node : without) {
-    if (!in_memory && cluster.Setting(node, "appendonly") == "no") {
+    if (mode.needs_aof && cluster.Setting(node, "appendonly") == "no") {
       finding.commands.push_back(cluster.Command(node, "CONFIG SET appendonly yes"));
     }
-    finding.commands.push_back(
-        cluster.Command(node, in_memory ? "CONFIG SET write-commit quorum-memory" : "CONFIG SET write-commit quorum"));
+    finding.commands.push_back(cluster.Command(node, "CONFIG SET " + setting));
   }
   out->push_back(std::move(finding));
 }
 
 }  // namespace
 
-bool CommitsInMemory(const Cluster& cluster) {
-  const auto any_has = [&](const char* level) {
-    return std::ranges::any_of(cluster.members(),
-                               [&](NodeIndex n) { return cluster.Setting(n, "write-commit") == level; });
-  };
-  return any_has("quorum-memory") && !any_has("quorum");
+const CommitMode& GovernedMode(const Cluster& cluster) {
+  for (const CommitMode& mode : kCommitModes) {
+    const auto has = [&](NodeIndex node) { return &cluster.Mode(node) == &mode; };
+    if (mode.governed && std::ranges::any_of(cluster.members(), has)) return mode;
+  }
+  return *std::ranges::find(kCommitModes, true, &CommitMode::governed);
 }
 
 bool HasLostCopy(const Cluster& cluster, NodeIndex primary) {
@@ -404,7 +421,10 @@ void CheckQuorum(const Cluster& cluster, Findings* out) {
     out->push_back({kNote,
                     "past-takeover",
                     absl::StrCat(shard.name, " may have lost acknowledged writes to CLUSTER FAILOVER TAKEOVER ",
-                                 CommitsInMemory(cluster) ? "or cluster-replace-lost-shards " : "",
+                                 GovernedMode(cluster).unattended
+                                     ? "or to a restart without an in-sync copy, as after a power loss "
+                                 : CommitsInMemory(cluster) ? "or cluster-replace-lost-shards "
+                                                            : "",
                                  "(takeovers: ", shard.configuration.takeovers, ")"),
                     "Check the data against your application's records. Writes since the takeover are protected.",
                     {cluster.Command(cluster.IsUp(owner) ? owner : 0, "CLUSTER EVENTS")},

@@ -42,8 +42,9 @@ Nodes LostCopies(const Cluster& cluster, const Nodes& primaries) {
 
 void CheckReplicas(const Cluster& cluster, Findings* out) {
   const Nodes alone = Where(cluster.Up(cluster.owners()), [&](NodeIndex primary) {
-    // A governed shard is reported as one-in-sync-copy.
-    return cluster.Configuration(primary) == nullptr && cluster.Up(cluster.replicas(primary)).empty();
+    // Other governed shards are reported as one-in-sync-copy.
+    return (cluster.Configuration(primary) == nullptr || cluster.Mode(primary).unattended) &&
+           cluster.Up(cluster.replicas(primary)).empty();
   });
   if (alone.empty()) return;
   out->push_back({kRisk, "no-replica", "No working replica for " + cluster.Names(alone),
@@ -54,8 +55,9 @@ void CheckReplicas(const Cluster& cluster, Findings* out) {
 
 void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
   const bool governed = cluster.Configuration(primary) != nullptr;
-  const Nodes replicas = Where(cluster.Up(cluster.replicas(primary)),
-                               [&](NodeIndex node) { return !governed || cluster.IsElectable(node); });
+  const Nodes replicas = Where(cluster.Up(cluster.replicas(primary)), [&](NodeIndex node) {
+    return !governed || cluster.IsElectable(node) || (cluster.Mode(primary).unattended && cluster[node].no_failover);
+  });
   if (replicas.empty()) return;
   const std::string text = absl::StrCat("Primary ", cluster.Name(primary), " cannot fail over automatically: ");
   if (!governed && cluster.Voters(primary).size() < 3) {
@@ -67,7 +69,7 @@ void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
   } else if (std::ranges::all_of(replicas, [&](NodeIndex node) { return cluster[node].no_failover; })) {
     out->push_back({kRisk,
                     "failover-disabled",
-                    absl::StrCat(text, governed ? "every in-sync" : "every",
+                    absl::StrCat(text, governed && !cluster.Mode(primary).unattended ? "every in-sync" : "every",
                                  " replica has cluster-replica-no-failover set, or replica-priority 0"),
                     "Allow a replica to stand for election.",
                     {cluster.Command(replicas[0], cluster[replicas[0]].traits.priority == 0

@@ -45,6 +45,9 @@ class Acceptor final : public Configurations {
   // vote can concern it or its successors (rule 14).
   void OnRestored(uint64_t token);
   uint64_t token() const { return token_; }
+  bool Abstains(const NodeId& group) const { return token_ != 0 && !groups_.at(group).admitted; }
+  // Ends the abstention in a known group without such a configuration (../quorum_wiring/restored_voters.h).
+  void Admit(const NodeId& group) { groups_.at(group).admitted = true; }
 
   struct Answer {
     Message message;

@@ -51,6 +51,8 @@ class ClusterView {
   virtual bool Reported(const NodeId& node) const = 0;
   // Members with a lower one stand first (replica-priority). It is kLastInOrder for an unfit one.
   virtual uint32_t PromotionOrder(const NodeId& node) const = 0;
+  // Whether it says that it must not be promoted automatically.
+  virtual bool NeverPromoted(const NodeId& node) const = 0;
   // Whether `node` is known and says that it belongs to `group`.
   virtual bool InGroup(const NodeId& node, const NodeId& group) const = 0;
   virtual bool HasNodes(const NodeId& group) const = 0;

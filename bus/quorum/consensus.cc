@@ -66,6 +66,7 @@ void Consensus::Propose(ConfigurationPtr base, ConfigurationPtr wanted, Stance s
   assertions_.OnPropose();
   disk_test_ = stance.tests_disk ? acceptor_.Touch() : 0;
   requested_ = false;
+  tokens_ = cluster_->TokensOf(base->voters);
   proposer_.emplace(std::move(base), std::move(wanted), stance, random_, cluster_->now_ms());
 }
 
@@ -124,6 +125,11 @@ void Consensus::Announce(const Configuration& before, const ConfigurationPtr& ch
 
 std::vector<Consensus::Outgoing> Consensus::Poll() {
   std::vector<Outgoing> for_others;
+  if (proposer_.has_value()) {
+    // A voter with a new token has forgotten its answers.
+    const std::vector<uint64_t> before = std::exchange(tokens_, cluster_->TokensOf(proposer_->base().voters));
+    if (before != tokens_) proposer_->BeginNextRound(cluster_->now_ms());
+  }
   for (const Accusations::Request& held : accusations_.TakeUpheld(acceptor_)) Vote(held.from, held.message);
   // A message to this node leads to at most one answer and one further phase, which then waits for the disk.
   while (true) {

@@ -28,6 +28,10 @@ class Consensus {
   void Learn(const ConfigurationPtr& configuration);
   const Acceptor& groups() const { return acceptor_; }
   void OnRestored();
+  void Admit(const NodeId& group) {
+    assertions_.OnAdmit(group);
+    acceptor_.Admit(group);
+  }
   // Called on the primary of `configuration`; see Acceptor::LearnCommitted. Every message carries the offset, and the
   // voters are sent a message soon after the offset has grown.
   void ShareCommitted(const ConfigurationPtr& configuration, uint64_t offset);
@@ -92,6 +96,7 @@ class Consensus {
   uint64_t saved_ = 0;      // Acceptor::changes on disk
   uint64_t disk_test_ = 0;  // the value of `saved_` that the proposer needs after its first request
   bool requested_ = false;
+  std::vector<uint64_t> tokens_;  // those of the proposer's voters, when it last began to ask them
   Duration own_write_, peer_write_;
   int64_t save_committed_ms_ = INT64_MAX;
   uint64_t shared_ = 0;  // the offset that ShareCommitted last sent

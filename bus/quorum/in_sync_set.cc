@@ -28,6 +28,10 @@ constexpr int64_t kStarvedTimeouts = 2;
 constexpr int64_t kStarvedReportMs = 350;
 // The longest that a member which really is loading delays the replies of a new primary.
 constexpr int64_t kFirstConnectMs = 400;
+// An unattended primary lets a reply wait for a copy for this long, or for 2.5 quorum timeouts if that is longer.
+constexpr int64_t kUnattendedWaitMs = 1000;
+// This covers the failover that the copy has asked for.
+constexpr int64_t kInvitationMs = 5000;
 
 int64_t SilenceLimitMs(const ClusterView& cluster, const NodeId& node) {
   return cluster.Suspected(node) ? kSuspectSilenceMs : cluster.timeout_ms();
@@ -136,6 +140,8 @@ bool InSyncSet::IsDown(const Copy& copy) const {
   if (!needed_ || copy.stage == Stage::kBehind || reported_ms_ - seen_ms_ > cluster_->LagLimitMs(node)) return false;
   const bool unresponsive = cluster_->ResponseOf(node) == Response::kNone;
   if (reach_.since_starvation && copy.starved.ms >= kStarvedTimeouts * cluster_->QuorumTimeoutMs(node)) return true;
+  const int64_t patience_ms = std::max(kUnattendedWaitMs, cluster_->QuorumTimeoutMs(node) * 5 / 2);
+  if (policy_.unattended && reach_.since_starvation && AgeMs(copy.owed) >= patience_ms) return true;
   const bool cannot_connect = (cluster_->HandicapsOf(node) & (kLoopStuck | kCannotSync)) != 0;
   // A former primary counts as loading until it has connected to its successor, so it gets time for that.
   const int64_t grace_ms = std::min(cluster_->QuorumTimeoutMs(node), kFirstConnectMs);
@@ -148,6 +154,22 @@ bool InSyncSet::IsSlow(const Copy& copy) const {
   return needed_ && AgeMs(copy.behind) >= std::max(cluster_->LagLimitMs(copy.member.node), copy.allowance_ms);
 }
 
+bool InSyncSet::IsPassedOver(const Copy& copy) const {
+  if (!policy_.unattended || !cluster_->NeverPromoted(copy.member.node) || cluster_->now_ms() < copy.invited_until_ms) {
+    return false;
+  }
+  const auto counts = [&](const Copy& other) {
+    return &other != &copy && other.stage != Stage::kBehind && other.responds();
+  };
+  return std::ranges::count_if(copies_, counts) >= policy_.min_replicas;
+}
+
+void InSyncSet::Invite(const NodeId& node) {
+  for (Copy& copy : copies_) {
+    if (copy.member.node == node) copy.invited_until_ms = cluster_->now_ms() + kInvitationMs;
+  }
+}
+
 void InSyncSet::Advance(Copy* copy, const std::vector<uint64_t>& ends) {
   const int64_t now = cluster_->now_ms();
   if (copy->stage == Stage::kBehind && Reaches(copy->report.durable, copy->goal)) {
@@ -157,7 +179,7 @@ void InSyncSet::Advance(Copy* copy, const std::vector<uint64_t>& ends) {
         copy->report.silent_ms < SilenceLimitMs(*cluster_, node) && cluster_->ResponseOf(node) != Response::kNone;
     // A slow copy is better than none.
     const bool barred = probation_.Bars(node, now) && !good_replicas().empty();
-    if (now - copy->since_ms <= kAdmitLagMs && responds && !barred) {
+    if (now - copy->since_ms <= kAdmitLagMs && responds && !barred && !IsPassedOver(*copy)) {
       copy->stage = Stage::kAdmitted;
       copy->admitted_in = ++version_;
     }
@@ -267,6 +289,11 @@ std::vector<InSyncSet::Removal> InSyncSet::Removals(const Configuration& saved, 
   // One at a time, because each of two copies can trail the other in a different storage shard.
   if (slowest != nullptr && removals.empty() && good_replicas().size() > 1) {
     removals.push_back({slowest->member, "is slower than the other copies"});
+  }
+  for (const Copy& copy : copies_) {
+    if (removals.empty() && saved.HasMember(copy.member) && IsPassedOver(copy)) {
+      removals.push_back({copy.member, "is never promoted automatically"});
+    }
   }
   return removals;
 }

@@ -43,6 +43,16 @@ class InSyncSet {
   };
   void SetReach(Reach reach) { reach_ = reach; }
 
+  // See EngineOptions. An unattended primary also stops waiting for its only replica if that is slow, and does not wait
+  // for replicas that are never promoted, except to have `min_replicas` of them.
+  struct Policy {
+    bool unattended = false;
+    uint32_t min_replicas = 0;
+  };
+  void SetPolicy(Policy policy) { policy_ = policy; }
+  // Call while `node` asks to become the primary. Its copy is then admitted even if it is never promoted automatically.
+  void Invite(const NodeId& node);
+
   // The IDs of the copies that the data plane must wait for. The list has a version, and OnApplied reports the version
   // that all loops use.
   std::vector<uint64_t> awaited() const;
@@ -100,7 +110,7 @@ class InSyncSet {
     Lag owed = {};             // behind the primary
     Lag behind = {};           // behind the best of the other members
     int64_t allowance_ms = 0;  // how long the other members needed to reach the goal of `behind`
-    int64_t slow_until_ms = 0;
+    int64_t slow_until_ms = 0, invited_until_ms = 0;
     struct {
       int64_t ms = 0;                     // the duration that the copy last reported; 0 if it is not starved
       int64_t first_ms = 0, last_ms = 0;  // the times of the first and the latest such report
@@ -123,6 +133,8 @@ class InSyncSet {
   bool IsDown(const Copy& copy) const;
   // Whether a reply is waiting for the copy although other members confirmed the same records long ago.
   bool IsSlow(const Copy& copy) const;
+  // Whether waiting for the copy would protect nothing, because it is not elected and not needed.
+  bool IsPassedOver(const Copy& copy) const;
   void OnDropped(const Copy& copy);
   void NoteFailures();
 
@@ -138,6 +150,7 @@ class InSyncSet {
   bool needed_ = false;
   Health health_ = Health::kWell;
   Reach reach_;
+  Policy policy_;
   int64_t reported_ms_ = 0;
   int64_t seen_ms_ = 0;  // the data plane has read all answers that arrived before this time
   // Since when reports have arrived without a gap. Silence during a gap may have been caused by a pause of this node.

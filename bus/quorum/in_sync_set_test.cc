@@ -229,5 +229,34 @@ TEST_F(InSyncSetTest, TheNamedPrimaryIsNeverRemoved) {
   EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
 }
 
+TEST_F(InSyncSetTest, OnlyAnUnattendedPrimaryRemovesASoleSlowReplicaAfterASecond) {
+  MakeMember();
+  const auto wait = [this](int reports) {
+    while (reports-- > 0) Report({1, 1}, {2, 2}, /*needed=*/true);
+  };
+  set_.SetPolicy({.unattended = true});
+  wait(9);
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+  wait(3);
+  EXPECT_FALSE(Proposal().HasMember(CopyOn(2)));
+  set_.SetReach({.since_starvation = false});
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+  set_.SetReach({});
+  set_.SetPolicy({});
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+}
+
+TEST_F(InSyncSetTest, OfTwoReplicasThatAreNeverPromotedTheNeededOneStays) {
+  cluster_.never_promoted = {Id(2), Id(3)};
+  set_.SetPolicy({.unattended = true, .min_replicas = 1});
+  MakeTwoMembers();
+  Report({1, 1}, {1, 1});
+  saved_ = Proposal();
+  EXPECT_EQ(saved_.members.size(), 2u);
+  EXPECT_EQ(set_.awaited().size(), 2u);
+  set_.OnSaved(saved_);
+  EXPECT_EQ(Proposal().members.size(), 2u);
+}
+
 }  // namespace
 }  // namespace skein::bus::quorum

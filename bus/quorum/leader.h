@@ -19,7 +19,7 @@ class Leader {
   Leader(const ClusterView* cluster, Consensus* consensus, const Member& self, ConfigurationPtr saved);
 
   struct Wishes {
-    uint32_t min_replicas = 0;
+    uint32_t min_replicas = 0;  // that stay members even if they fail
     uint64_t min_epoch = 0;
     SlotSet released;  // see SlotChanges::Propose
     bool end = false;  // the mode is being switched off

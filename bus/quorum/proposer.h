@@ -44,6 +44,12 @@ class Proposer {
   // Takes PROMISE, ACCEPTED or REJECT. Returns the successor once it is chosen; it may be another proposer's.
   ConfigurationPtr OnAnswer(const NodeId& from, const Message& answer, int64_t now_ms);
 
+  // Discards all answers, and asks again with a higher ballot.
+  void BeginNextRound(int64_t now_ms) {
+    ++ballot_.round;
+    BeginPhase(proto::Paxos::PREPARE, now_ms);
+  }
+
   // The voters that have not answered the present phase, if that began before `ms`.
   std::vector<NodeId> AwaitedSince(int64_t ms) const;
 

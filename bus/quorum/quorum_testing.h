@@ -63,10 +63,11 @@ struct FakeCluster final : ClusterView {
   int64_t LagLimitMs(const NodeId&) const override { return 150; }
   bool Reported(const NodeId&) const override { return false; }
   uint32_t PromotionOrder(const NodeId&) const override { return 0; }
+  bool NeverPromoted(const NodeId& node) const override { return never_promoted.contains(node); }
   bool InGroup(const NodeId&, const NodeId&) const override { return true; }
   bool HasNodes(const NodeId&) const override { return true; }
   std::vector<NodeId> NodesOf(const NodeId&) const override { return {Id(1), Id(2), Id(3)}; }
-  std::vector<uint64_t> TokensOf(const std::vector<NodeId>&) const override { return {}; }
+  std::vector<uint64_t> TokensOf(const std::vector<NodeId>&) const override { return tokens; }
   bool Announced(const Configuration&) const override { return true; }
   std::vector<EligibleNode> EligibleVoters() const override { return eligible; }
   uint64_t MaxEpoch() const override { return 1; }
@@ -76,8 +77,9 @@ struct FakeCluster final : ClusterView {
   int64_t now = 1000;
   int64_t answered_ms = 0;
   std::optional<bool> port_open;
-  std::set<NodeId> suspected, silent, stuck, loading;
+  std::set<NodeId> suspected, silent, stuck, loading, never_promoted;
   std::vector<EligibleNode> eligible;
+  std::vector<uint64_t> tokens;
 };
 
 }  // namespace skein::bus::quorum

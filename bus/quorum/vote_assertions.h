@@ -18,6 +18,7 @@ class VoteAssertions {
   // ---- The voter.
   void OnLoad(const proto::NodeState& state);
   void OnRestored(uint64_t token);
+  void OnAdmit(const NodeId& group) { admitting_.insert(group); }
   void OnLearn(const Configuration& configuration);
   // The acceptor has produced `answer`, which may be sent later.
   void OnVote(const Message& answer, const NodeId& self);

@@ -121,7 +121,7 @@ void GroupAssertions::CheckMembers(const quorum::Configuration& base, const quor
   for (const quorum::Member& member : base.members) {
     if (!next.HasMember(member)) removed.emplace(member.node, member.copy);
   }
-  CHECK(removed.empty() || base.members.size() - removed.size() > options_->min_replicas)
+  CHECK(removed.empty() || base.members.size() - removed.size() > options_->kept_replicas())
       << "rule 5: a removal leaves fewer than min-replicas-to-write replicas";
   for (const quorum::Member& member : next.members) {
     if (base.HasMember(member)) continue;

@@ -20,6 +20,9 @@ constexpr int64_t kRepeatRequestMs = kResignMs / 2;
 constexpr int64_t kAwaitRepliesMs = 500;
 // A primary that shuts down stays this long as a replica, at most, if its successor needs its vote to remove it.
 constexpr int64_t kLingerMs = 1000;
+constexpr char kReplicaNotInSync[] =
+    "ERR This replica is not in sync, so it may lack acknowledged writes. Wait until CLUSTER INFO lists it in "
+    "cluster_quorum_in_sync_nodes. If no in-sync copy will return, follow CLUSTER DOCTOR";
 
 }  // namespace
 
@@ -28,12 +31,14 @@ void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped
   if (own_->record().primary_id().empty() && !(takeover && stopped)) {
     return out_->Fail(request, "ERR You should send CLUSTER FAILOVER to a replica");
   }
-  if (takeover) return TakeOver(request);
+  if (takeover && (c.accept_data_loss || !group_->governed())) return TakeOver(request);
+  if (takeover) return void(Postpone(request, c, /*awaits_admission=*/false));
   const quorum::ConfigurationPtr configuration = group_->newest();
   if (!group_->governed() || group_->lost_copy() || !group_->has_copy()) {
-    return out_->Fail(request,
-                      "ERR This replica is not in sync, so it may lack acknowledged writes. Wait until CLUSTER INFO "
-                      "lists it in cluster_quorum_in_sync_nodes");
+    if (!options_->unattended || !group_->governed() || c.kind == FailoverKind::kPrimaryLostData) {
+      return out_->Fail(request, kReplicaNotInSync);
+    }
+    return void(Postpone(request, c, /*awaits_admission=*/true));
   }
   if (const size_t reachable = ReachableVoters(); reachable < configuration->majority()) {
     return out_->Fail(request, absl::StrCat("ERR A failover needs a majority of the shard's voters (reachable: ",
@@ -41,28 +46,81 @@ void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped
   }
   if (table_->self()->has_disk_fault(kPreventsPromotion)) return out_->Fail(request, kReplicaDiskFails);
   const bool waits = !group_->check().may_stand() && c.kind != FailoverKind::kPrimaryLostData;
-  if (waits && unanswered_.has_value()) return out_->Fail(request, "ERR a failover is already in progress");
+  if (waits && !Postpone(request, c, /*awaits_admission=*/false)) return;
   const Node* const primary = table_->Find(configuration->primary);
   if (c.kind != FailoverKind::kAgreed) {
     group_->candidate().Force(configuration->term, clock_.now() + kResignMs);
   } else if (primary == nullptr || primary->fail || primary->link() == 0) {
+    if (waits) unanswered_.reset();
     return out_->Fail(request, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
   } else if (!waits) {
     request_ = {configuration->term, clock_.now() + kRepeatRequestMs};
     out_->Note(EventKind::kRole, absl::StrCat("asks ", Name(*primary), " to resign"));
   }
   out_->Add(Fact{Fact::Type::kFailoverAsked, c.cause()});
-  if (!waits) return out_->Reply(request);
-  unanswered_ = {request, c, clock_.now() + kResignMs};
+  if (!waits) out_->Reply(request);
+}
+
+bool QuorumFailover::Postpone(uint64_t request, const FailoverCommand& c, bool awaits_admission) {
+  if (unanswered_.has_value()) {
+    out_->Fail(request, "ERR a failover is already in progress");
+    return false;
+  }
+  unanswered_ = {request, c, clock_.now() + kResignMs, awaits_admission};
+  return true;
+}
+
+bool QuorumFailover::Responds(const NodeId& id) {
+  liveness_->Probe(id);
+  const Node* const node = table_->Find(id);
+  return node != nullptr && liveness_->ResponseOf(*node) != quorum::Response::kNone;
+}
+
+// Without ACCEPT-DATA-LOSS, the vote is skipped only if no running copy may have writes that this one lacks.
+void QuorumFailover::TendPlainTakeover() {
+  const quorum::ConfigurationPtr configuration = group_->newest();
+  const auto answer = [this] { return std::exchange(unanswered_, std::nullopt)->request; };
+  if (group_->leader() != nullptr) return out_->Reply(answer());
+  const bool won = group_->candidate().Won(*configuration);
+  const bool in_sync = group_->has_copy() && !group_->lost_copy() && group_->check().may_stand();
+  const auto voters = std::ranges::count_if(configuration->voters, [this](const NodeId& id) { return Responds(id); });
+  const auto rivals = std::ranges::count_if(configuration->members, [&](const quorum::Member& member) {
+    return member.node != table_->self()->id() && Responds(member.node) && !restart_->IsLost(member) &&
+           (!in_sync || member.node == configuration->primary);
+  });
+  const bool electable = in_sync && std::cmp_greater_equal(voters, configuration->majority());
+  if (!won && !electable && rivals == 0) return TakeOver(answer());
+  if (clock_.now() >= unanswered_->until_ms) {
+    return out_->Fail(answer(),
+                      "ERR This node could not be elected in time, and a takeover could lose acknowledged writes that "
+                      "a running node has. Follow CLUSTER DOCTOR, or give those writes up with CLUSTER FAILOVER "
+                      "TAKEOVER ACCEPT-DATA-LOSS");
+  }
+  if (won) return;
+  if (!in_sync) return AskToResign(configuration->term);
+  if (group_->candidate().forced(configuration->term)) return;
+  group_->candidate().Force(configuration->term, unanswered_->until_ms);
+  out_->Add(Fact{Fact::Type::kFailoverAsked, FailoverCause::kForced});
+}
+
+void QuorumFailover::AskToResign(uint64_t term) {
+  request_.term = term;
+  request_.until_ms = std::max(request_.until_ms, clock_.now() + kGrantAgainMs);
 }
 
 void QuorumFailover::TendUnanswered() {
   const Unanswered asked = *unanswered_;
+  if (asked.command.kind == FailoverKind::kTakeover && group_->governed()) return TendPlainTakeover();
+  if (asked.awaits_admission && group_->governed() && (group_->lost_copy() || !group_->has_copy())) {
+    const quorum::ConfigurationPtr configuration = group_->newest();
+    if (Responds(configuration->primary) && clock_.now() < asked.until_ms) return AskToResign(configuration->term);
+    return out_->Fail(std::exchange(unanswered_, std::nullopt)->request, kReplicaNotInSync);
+  }
   const bool ready = !group_->governed() || group_->lost_copy() || group_->check().may_stand();
   if (!ready && clock_.now() < asked.until_ms) return;
   unanswered_.reset();
   if (own_->record().primary_id().empty()) return out_->Reply(asked.request);
-  if (ready) return On(asked.request, asked.command, /*stopped=*/false);
+  if (ready || asked.awaits_admission) return On(asked.request, asked.command, /*stopped=*/false);
   out_->Fail(asked.request,
              "ERR This replica has not caught up with its primary, so its copy may lack acknowledged writes. Check "
              "its link in INFO replication, and wait until CLUSTER INFO shows cluster_quorum_copy_verified:1. If the "
@@ -79,8 +137,8 @@ size_t QuorumFailover::ReachableVoters() const {
 void QuorumFailover::TakeOver(uint64_t request) {
   if (!group_->has_copy()) {
     return out_->Fail(request,
-                      "ERR TAKEOVER needs appendonly yes or write-commit quorum-memory, and a data set that is not "
-                      "being synchronized");
+                      "ERR TAKEOVER needs appendonly yes or write-commit in-sync, and a data set that is not being "
+                      "synchronized");
   }
   quorum::Configuration first = group_->governed() ? *group_->newest() : quorum::Configuration();
   // The configuration may be outdated, and must not take slots back from another group.
@@ -143,7 +201,8 @@ void QuorumFailover::OnMessage(const Node& from, const proto::Resignation& messa
     stopped_.clear();
     for (const std::string& id : message.stopped()) stopped_.push_back(NodeId::FromBytes(id).value_or(NodeId()));
     leaving_ = message.leaving() && std::ranges::count(stopped_, from.id()) == 0 ? from.id() : NodeId();
-  } else if (const quorum::Leader* leader = group_->leader(); leader != nullptr && !freezing()) {
+  } else if (quorum::Leader* const leader = group_->leader(); leader != nullptr && !freezing()) {
+    leader->in_sync().Invite(from.id());
     if (std::ranges::count(leader->in_sync().good_replicas(), from.id()) != 0) BeginFreeze(from);
   }
 }

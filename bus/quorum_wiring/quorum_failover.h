@@ -11,6 +11,7 @@
 
 #include "bus/api/engine.h"
 #include "bus/quorum_wiring/quorum_group.h"
+#include "bus/quorum_wiring/shard_restart.h"
 #include "bus/state/clock.h"
 #include "bus/state/outbox.h"
 #include "bus/state/own_state.h"
@@ -22,12 +23,15 @@ class QuorumFailover {
  public:
   // The pointers must outlive this object.
   QuorumFailover(const NodeTable* table, const OwnState* own, const SlotMap* slots, const Epochs* epochs,
-                 QuorumGroup* group, Liveness* liveness, Random* random, Clock clock, Outbox* out)
+                 const EngineOptions* options, QuorumGroup* group, const ShardRestart* restart, Liveness* liveness,
+                 Random* random, Clock clock, Outbox* out)
       : table_(table),
         own_(own),
         slots_(slots),
         epochs_(epochs),
+        options_(options),
         group_(group),
+        restart_(restart),
         liveness_(liveness),
         random_(random),
         clock_(clock),
@@ -53,11 +57,12 @@ class QuorumFailover {
     int64_t await_replies_until_ms = 0;
     bool replies_wait = false;
   };
-  // A CLUSTER FAILOVER that is answered once this copy may stand for election.
+  // A CLUSTER FAILOVER that is answered once this copy may stand for election, or a TAKEOVER whose outcome is open.
   struct Unanswered {
     uint64_t request;
     FailoverCommand command;
     int64_t until_ms;
+    bool awaits_admission = false;  // The copy was not in sync, and the primary has been asked to add it.
   };
   // This replica's request that the primary of `term` resign.
   struct Request {
@@ -75,7 +80,14 @@ class QuorumFailover {
   void TakeOver(uint64_t request);
   void BeginFreeze(const Node& successor);
   void Send(const Node& to, uint64_t term, bool granted);
+  // Returns false if another request is waiting, after replying with an error.
+  bool Postpone(uint64_t request, const FailoverCommand& c, bool awaits_admission);
+  // Probes node `id`, and returns whether it may still answer.
+  bool Responds(const NodeId& id);
   void TendUnanswered();
+  void TendPlainTakeover();
+  // Call in every step for as long as the primary of `term` should admit this copy, and then resign.
+  void AskToResign(uint64_t term);
   void RepeatRequest();
   void TendFreeze();
   void TendShutdown();
@@ -84,7 +96,9 @@ class QuorumFailover {
   const OwnState* own_;
   const SlotMap* slots_;
   const Epochs* epochs_;
+  const EngineOptions* options_;
   QuorumGroup* group_;
+  const ShardRestart* restart_;
   Liveness* liveness_;
   Random* random_;
   const Clock clock_;

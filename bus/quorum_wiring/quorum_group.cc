@@ -80,6 +80,7 @@ void QuorumGroup::OnReport(const DataPlaneEvent& event) {
     unheard_since_ms_ = parts_.view->now_ms();
   }
   folder_ = report.folder;
+  copy_kind_ = report.kind;
   whole_ = report.whole;
   reported_ = true;
   check_.OnReport(report);
@@ -139,7 +140,7 @@ bool QuorumGroup::lost_copy() const {
 
 std::vector<QuorumStatus::RepairSource> QuorumGroup::RepairSources() const {
   std::vector<QuorumStatus::RepairSource> sources;
-  if (!candidate_.election_due() || !governed() || !newest()->HasMember(self())) return sources;
+  if (!governed() || !(restarting_ || (candidate_.election_due() && newest()->HasMember(self())))) return sources;
   for (const NodeId& id : check_.sources()) {
     sources.push_back({id.empty() ? "" : id.Hex(), check_.source_end(sources.size())});
   }
@@ -174,6 +175,11 @@ void QuorumGroup::Obey() {
   if (candidate_.Won(*configuration) && ((promoted && !primary) || configuration->primary != self().node ||
                                          (!configuration->ended && !configuration->HasMember(self())))) {
     candidate_.Resign();
+  }
+  // A restart gives up the records that this copy lacks.
+  if (candidate_.Won(*configuration) && std::exchange(restart_takeovers_, std::nullopt) == configuration->takeovers) {
+    assertions_.OnFounded(configuration->term);
+    check_.Verify(configuration->term);
   }
   // The votes themselves may have brought the committed offset that this copy does not reach.
   if (candidate_.Won(*configuration) && !promoted && check_.shortened()) candidate_.Resign();
@@ -285,7 +291,17 @@ uint64_t QuorumGroup::MinEpoch() {
   return least;
 }
 
+void QuorumGroup::Restart() {
+  const quorum::ConfigurationPtr configuration = newest();
+  restarting_ = true;
+  CheckCopy(*configuration, /*cut_off=*/false);
+  if (!whole_ || check_.verdict() == quorum::CopyCheck::Verdict::kComparing) return;
+  restart_takeovers_ = configuration->takeovers + 1;
+  candidate_.ProposeRestart(configuration, self());
+}
+
 void QuorumGroup::Propose(bool end) {
+  restarting_ = false;
   const quorum::ConfigurationPtr configuration = newest();
   if (configuration == nullptr || configuration->ended || !parts_.own->started()) return;
   if (!candidate_.Won(*configuration)) {
@@ -293,8 +309,9 @@ void QuorumGroup::Propose(bool end) {
     return;
   }
   if (!leader_.has_value()) return;
+  leader_->in_sync().SetPolicy({parts_.options->unattended, parts_.options->min_replicas});
   for (const quorum::InSyncSet::Removal& removal :
-       leader_->Tend({parts_.options->min_replicas, MinEpoch(), slots_ & ~parts_.own->slots().claimed(), end})) {
+       leader_->Tend({parts_.options->kept_replicas(), MinEpoch(), slots_ & ~parts_.own->slots().claimed(), end})) {
     const Node* const node = parts_.table->Find(removal.member.node);
     parts_.out->Note(EventKind::kQuorum,
                      absl::StrCat("proposes to remove ", node != nullptr ? Name(*node) : removal.member.node.Hex(),

@@ -63,6 +63,9 @@ class QuorumGroup {
   void Obey();
   // Stands for election, or proposes the leader's next change. `end`: the mode is being switched off.
   void Propose(bool end);
+  // In place of Propose, when every member is lost: fetches the best log of each storage shard from the group's nodes,
+  // and then proposes this node as the only member.
+  void Restart();
   // Creates a configuration without a vote. A takeover also promotes this node.
   void Found(quorum::Configuration first, bool takeover);
 
@@ -71,6 +74,7 @@ class QuorumGroup {
   quorum::ConfigurationPtr newest() const { return parts_.consensus->groups().Newest(id()); }
   bool governed() const;
   quorum::Member self() const;
+  CopyKind copy_kind() const { return copy_kind_; }
   // The data has an ID, and can be served.
   bool has_copy() const { return *folder_ != 0 && whole_; }
   // The data plane has reported data that is not a member of the newest configuration, or that has lost records which
@@ -123,7 +127,10 @@ class QuorumGroup {
   std::pair<uint64_t, uint64_t> without_collision_;
   Tracked<uint64_t, Dirty::kPublishNow> folder_{parts_.dirty};
   Tracked<uint64_t, Dirty::kSaveLater> incarnation_{parts_.dirty};
+  CopyKind copy_kind_ = CopyKind::kDisk;
   bool whole_ = false, reported_ = false;
+  bool restarting_ = false;                    // Restart has been called since the last Propose
+  std::optional<uint32_t> restart_takeovers_;  // the number of takeovers after the restart that this node has proposed
   bool flows_silent_ = false;  // the flows from the primary are silent, although this replica is healthy
   // Since when this replica, although healthy, has been waiting for the first data from its primary.
   int64_t unheard_since_ms_ = -1;

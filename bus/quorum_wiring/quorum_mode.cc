@@ -9,6 +9,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/str_cat.h"
 #include "bus/api/quorum_reasons.h"
+#include "bus/quorum_wiring/restored_voters.h"
 #include "glog/logging.h"
 
 namespace skein::bus {
@@ -29,8 +30,8 @@ QuorumMode::QuorumMode(const Parts& parts)
       consensus_(&view_, parts.random),
       group_({parts.table, parts.own, parts.slots, parts.dirty, parts.epochs, parts.promotion, parts.right,
               parts.membership, parts.options, &view_, &liveness_, &consensus_, parts.random, parts.out}),
-      failover_(parts.table, parts.own, parts.slots, parts.epochs, &group_, &liveness_, parts.random, parts.clock,
-                parts.out),
+      failover_(parts.table, parts.own, parts.slots, parts.epochs, parts.options, &group_, &restart_, &liveness_,
+                parts.random, parts.clock, parts.out),
       commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.clock, parts.out),
       read_probes_(parts.table, &group_, parts.clock, parts.out),
       reachability_(parts.table, &liveness_, parts.clock, parts.out),
@@ -189,7 +190,7 @@ void QuorumMode::OnLeaveCluster() { parts_.own->MoveToShard(NodeId::Make(parts_.
 bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
   // A node that is cut off may not know that its group is governed by now.
   const bool takeover = c.kind == FailoverKind::kTakeover;
-  if (takeover && !c.accept_data_loss && (governed() || parts_.options->quorum)) {
+  if (takeover && !c.accept_data_loss && !parts_.options->unattended && (governed() || parts_.options->quorum)) {
     parts_.out->Fail(request,
                      "ERR TAKEOVER can lose acknowledged writes, which write-commit quorum otherwise prevents. If no "
                      "in-sync copy or no majority of voters will return, use CLUSTER FAILOVER TAKEOVER "
@@ -197,7 +198,7 @@ bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
     return true;
   }
   if (!governed() && !(takeover && parts_.options->quorum && census_.any_governed())) return false;
-  GroupAssertions::OnFailover(c, governed());
+  GroupAssertions::OnFailover(c, governed() && !parts_.options->unattended);
   failover_.On(request, c, !stopped().empty());
   return true;
 }
@@ -220,6 +221,7 @@ void QuorumMode::Tend(Phase phase) {
   if ((parts_.dirty->Has(Dirty::kPublish) && nodes <= parts_.options->small_cluster) || now >= next_census_ms_) {
     next_census_ms_ = now + std::max(kCensusEveryMs, static_cast<int64_t>(nodes));
     census_ = QuorumCensus(*parts_.table, groups());
+    if (parts_.options->unattended) AdmitRestoredVoter(*parts_.table, view_, &consensus_, parts_.out);
   }
   TendFounding();
   SendPaxos();
@@ -345,7 +347,7 @@ std::string QuorumMode::WhyStopped(bool governed) const {
   if (!governed || !primary || failover_.freezing()) return "";
   const quorum::Leader* const leader = group_.leader();
   if (leader != nullptr) {
-    switch (leader->stop(parts_.options->min_replicas)) {
+    switch (leader->stop(parts_.options->kept_replicas())) {
       case quorum::Leader::Stop::kNone:
         return "";
       case quorum::Leader::Stop::kTooFewReplicas:
@@ -364,7 +366,7 @@ bool SameOwnStatus(const QuorumStatus& a, const QuorumStatus& b) {
   const auto fields = [](const QuorumStatus& s) {
     return std::tie(s.state, s.waiting_for, s.governed, s.leading, s.term, s.copy, s.awaited, s.good_replicas,
                     s.stopped, s.verified, s.repair_from, s.slow, s.unfit, s.isolated, s.reconnects, s.timeout_ms,
-                    s.in_memory, s.unreachable);
+                    s.copy_kind, s.unreachable);
   };
   return fields(a) == fields(b);
 }
@@ -380,7 +382,7 @@ void QuorumMode::UpdateStatus() {
   next.waiting_for = census_.WaitingFor();
   next.governed = in_force || (group_.governed() && !founding);
   next.leading = leader != nullptr;
-  next.in_memory = restart_.in_memory();
+  next.copy_kind = group_.copy_kind();
   next.term = in_force ? saved->term : 0;
   // While a move to another group is being saved, the new copy ID must not be offered to the former group.
   next.copy = in_force && saved->group == group_.id() ? group_.self().copy : 0;
@@ -392,7 +394,7 @@ void QuorumMode::UpdateStatus() {
       if (const Handicaps handicaps = view_.HandicapsOf(node)) next.unfit.emplace_back(node.Hex(), handicaps);
     }
     next.unreachable = reachability_.closed();
-    next.isolated = leader->stop(parts_.options->min_replicas) == quorum::Leader::Stop::kIsolated;
+    next.isolated = leader->stop(parts_.options->kept_replicas()) == quorum::Leader::Stop::kIsolated;
   }
   next.stopped = WhyStopped(next.governed);
   next.verified = group_.check().verdict() == quorum::CopyCheck::Verdict::kVerified;
@@ -400,8 +402,9 @@ void QuorumMode::UpdateStatus() {
   next.reconnects = stalled_flows_.reconnects();
   next.timeout_ms = liveness_.quorum_timeout_ms();
 
-  const bool replaceable = !next.stopped.empty() && (leader == nullptr || leader->stop(parts_.options->min_replicas) ==
-                                                                              quorum::Leader::Stop::kNoMajority);
+  const bool replaceable =
+      !next.stopped.empty() &&
+      (leader == nullptr || leader->stop(parts_.options->kept_replicas()) == quorum::Leader::Stop::kNoMajority);
   if (!replaceable) {
     stalled_since_ms_ = -1;
   } else if (stalled_since_ms_ < 0) {

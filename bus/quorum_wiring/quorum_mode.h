@@ -136,13 +136,13 @@ class QuorumMode final : public OwnershipProtocol {
   quorum::Consensus consensus_;
   QuorumCensus census_;
   QuorumGroup group_;
+  ShardRestart restart_{{parts_.table, parts_.successors, parts_.options, &view_, &group_, parts_.out}};
   QuorumFailover failover_;
   QuorumCommands commands_;
   ReadProbes read_probes_;
   Reachability reachability_;
   Fitness fitness_;
   StalledFlows stalled_flows_;
-  ShardRestart restart_{{parts_.table, parts_.successors, parts_.options, &view_, &group_, parts_.out}};
   // The published status, without the list of groups.
   Tracked<QuorumStatus, Dirty::kPublishNow | Dirty::kCheckState> shown_{parts_.dirty};
   // bus/quorum knows nothing of the engine, so Tend copies what it has computed into these.

@@ -64,6 +64,17 @@ uint32_t QuorumView::PromotionOrder(const NodeId& id) const {
   return last ? quorum::kLastInOrder : node->traits->order();
 }
 
+bool QuorumView::NeverPromoted(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node != nullptr && node->record().no_failover;
+}
+
+bool QuorumView::HasSameRecords(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node != nullptr &&
+         (node->self || (node->agreement.asked_ms >= 0 && node->agreement.digest == table_->digest()));
+}
+
 bool QuorumView::InGroup(const NodeId& id, const NodeId& group) const {
   const Node* const node = table_->Find(id);
   return node != nullptr && node->record().shard_id == group;

@@ -36,6 +36,7 @@ class QuorumView final : public quorum::ClusterView {
   int64_t LagLimitMs(const NodeId& node) const override;
   bool Reported(const NodeId& node) const override;
   uint32_t PromotionOrder(const NodeId& node) const override;
+  bool NeverPromoted(const NodeId& node) const override;
   bool InGroup(const NodeId& node, const NodeId& group) const override;
   bool HasNodes(const NodeId& group) const override;
   std::vector<NodeId> NodesOf(const NodeId& group) const override;
@@ -45,6 +46,9 @@ class QuorumView final : public quorum::ClusterView {
   uint64_t MaxEpoch() const override { return epochs_->Max(); }
   uint64_t DistinctEpoch(const NodeId& group, uint64_t least) const override;
   uint64_t OwnerEpoch(uint16_t slot) const override;
+
+  // Whether `node` has shown that it knows the same nodes as this one, with the same records.
+  bool HasSameRecords(const NodeId& node) const;
 
  private:
   const NodeTable* table_;

@@ -13,8 +13,8 @@ constexpr int64_t kAnnounceLossMs = 90;
 }  // namespace
 
 void ShardRestart::OnReport(const CopyReport& report) {
-  in_memory_ = report.in_memory;
   emptied_ = report.emptied;
+  if (report.logs.empty() && lost_ != nullptr && !emptied_) return;  // see Announce
   offset_ = epoch_ = 0;
   for (const LogTip& log : report.logs) {
     offset_ += log.end;
@@ -31,45 +31,51 @@ bool ShardRestart::Tend() {
   const quorum::ConfigurationPtr newest = parts_.group->newest();
   const quorum::Member self = parts_.group->self();
   const bool governed = parts_.group->governed();
-  const bool in_sync = governed && newest->HasMember(self) && !emptied_;
+  const bool in_sync = governed && newest->HasMember(self) && !emptied_ && !parts_.group->lost_copy();
   if (in_sync) last_in_sync_ = self;
-  // Of the two quorum modes, only quorum-memory accepts the directive.
-  if (!automatic_ || !parts_.options->quorum || !governed || in_sync || self.copy == 0) {
-    notices_.clear();
+  const int64_t now = parts_.view->now_ms();
+  std::erase_if(notices_, [&](const auto& entry) {
+    const Notice& notice = entry.second;
+    return !governed || notice.loss.term() != newest->term || notice.loss.number() != newest->version.number ||
+           now - notice.at_ms > parts_.view->timeout_ms();
+  });
+  // write-commit quorum refuses the directive.
+  const bool enabled = parts_.options->unattended || (automatic_ && parts_.options->quorum);
+  if (!enabled || !governed || in_sync || self.copy == 0) {
+    notices_.erase(self.node);
     lost_ = nullptr;
     return false;
   }
-  const int64_t now = parts_.view->now_ms();
-  if (now < next_look_ms_) return lost_ == newest;
-  next_look_ms_ = now + kAnnounceLossMs;
-  const quorum::ConfigurationPtr before = std::exchange(lost_, nullptr);
-  std::erase_if(notices_, [&](const auto& entry) {
-    const Notice& notice = entry.second;
-    return notice.loss.term() != newest->term || notice.loss.number() != newest->version.number ||
-           now - notice.at_ms > parts_.view->timeout_ms();
-  });
-
-  const std::vector<NodeId> nodes = parts_.view->NodesOf(newest->group);
-  Announce(*newest, nodes);
-  const auto lost = [this](const quorum::Member& member) { return IsLost(member); };
-  if (!std::ranges::all_of(newest->members, lost) || ChooseHeir(*newest, nodes) != self.node) return false;
-  lost_ = newest;
-  if (before != newest) {
-    parts_.out->Note(EventKind::kQuorum,
-                     "every in-sync copy is lost: proposes to start the shard again without their writes");
-    parts_.out->Add(Fact{Fact::Type::kFailoverAsked, FailoverCause::kTakeover});
+  if (now >= next_look_ms_) {
+    next_look_ms_ = now + kAnnounceLossMs;
+    Look(newest);
   }
-  parts_.group->candidate().ProposeRestart(newest, self);
-  return true;
+  if (lost_ == newest) parts_.group->Restart();
+  return lost_ == newest;
 }
 
-void ShardRestart::Announce(const quorum::Configuration& newest, const std::vector<NodeId>& nodes) {
+void ShardRestart::Look(const quorum::ConfigurationPtr& newest) {
+  const quorum::ConfigurationPtr before = std::exchange(lost_, nullptr);
+  const std::vector<NodeId> nodes = parts_.view->NodesOf(newest->group);
+  Announce(*newest, nodes, /*fetching=*/before == newest);
+  const auto lost = [this](const quorum::Member& member) { return IsLost(member); };
+  if (!std::ranges::all_of(newest->members, lost) || ChooseHeir(*newest, nodes) != parts_.group->self().node) return;
+  lost_ = newest;
+  if (before == newest) return;
+  parts_.out->Note(EventKind::kQuorum,
+                   "every in-sync copy is lost: proposes to start the shard again with the best data that is left");
+  parts_.out->Add(Fact{Fact::Type::kFailoverAsked, FailoverCause::kTakeover});
+}
+
+void ShardRestart::Announce(const quorum::Configuration& newest, const std::vector<NodeId>& nodes, bool fetching) {
   const quorum::Member self = parts_.group->self();
   auto message = std::make_shared<proto::BusMessage>();
   proto::CopyState::Loss& loss = *message->mutable_copy_state()->mutable_loss();
   loss.set_term(newest.term);
   loss.set_number(newest.version.number);
-  loss.set_may_lead(parts_.group->has_copy() && (!parts_.options->no_failover || newest.primary == self.node));
+  // The data is incomplete for a moment while this node fetches logs for the restart.
+  loss.set_may_lead((parts_.group->has_copy() || (fetching && !emptied_)) &&
+                    (!parts_.options->no_failover || newest.primary == self.node));
   loss.set_was_in_sync(last_in_sync_ == self);
   loss.set_offset(offset_);
   loss.set_epoch(epoch_);
@@ -84,14 +90,22 @@ void ShardRestart::Announce(const quorum::Configuration& newest, const std::vect
 bool ShardRestart::IsLost(const quorum::Member& member) const {
   if (notices_.contains(member.node)) return true;
   const Node* const node = parts_.table->Find(member.node);
-  return node != nullptr && node->pfail && parts_.successors->Of(*node) != nullptr;
+  if (node != nullptr) return node->pfail && parts_.successors->Of(*node) != nullptr;
+  // The node has been forgotten, unless only its record has yet to arrive here.
+  const quorum::ConfigurationPtr newest = parts_.group->newest();
+  const auto agrees = [this](const NodeId& voter) { return parts_.view->HasSameRecords(voter); };
+  return std::cmp_greater_equal(std::ranges::count_if(newest->voters, agrees), newest->majority());
 }
 
 NodeId ShardRestart::ChooseHeir(const quorum::Configuration& newest, const std::vector<NodeId>& nodes) const {
+  // A shard that should have data on disk does not start empty while a node that may have it is down.
+  const bool needs_all =
+      parts_.group->copy_kind() != CopyKind::kMemory &&
+      std::ranges::all_of(notices_, [](const auto& entry) { return entry.second.loss.offset() == 0; });
   std::vector<NodeId> able;
   for (const NodeId& id : nodes) {
     const auto notice = notices_.find(id);
-    if (notice == notices_.end() && !parts_.view->Suspected(id)) return {};
+    if (notice == notices_.end() && !IsLost({id}) && (needs_all || !parts_.view->Suspected(id))) return {};
     if (notice != notices_.end() && notice->second.loss.may_lead()) able.push_back(id);
   }
   if (able.empty()) return {};

@@ -1,8 +1,10 @@
-// Restarts a shard after all its in-sync copies in memory have been lost (cluster-replace-lost-shards).
+// Restarts a shard after all its in-sync copies have been lost, under write-commit in-sync or with
+// cluster-replace-lost-shards.
 //
 // Each node of the group that has no in-sync copy reports this to the others. Once the nodes of all members have
-// reported a loss, the node with the best data proposes itself as the only member. The voters decide on that proposal
-// as on any other change, so only one node can succeed, and a node with an outdated configuration cannot.
+// reported a loss, the node with the best data fetches what the others have beyond it, and proposes itself as the only
+// member. The voters decide on that proposal as on any other change, so only one node can succeed, and a node with an
+// outdated configuration cannot.
 #ifndef SKEIN_BUS_QUORUM_WIRING_SHARD_RESTART_H_
 #define SKEIN_BUS_QUORUM_WIRING_SHARD_RESTART_H_
 
@@ -32,11 +34,11 @@ class ShardRestart {
   void set_automatic(bool automatic) { automatic_ = automatic; }
   void OnReport(const CopyReport& report);
   void OnMessage(const Node& from, const proto::CopyState::Loss& loss);
-  // Returns whether this node is proposing the restart, and so must propose nothing else.
+  // Returns whether this node is restarting the shard, and so must propose nothing else.
   bool Tend();
 
-  // See CopyReport.
-  bool in_memory() const { return in_memory_; }
+  // Whether the copy of `member` is known to be gone, or to lack committed records.
+  bool IsLost(const quorum::Member& member) const;
 
  private:
   struct Notice {
@@ -44,14 +46,15 @@ class ShardRestart {
     int64_t at_ms = 0;
   };
 
-  void Announce(const quorum::Configuration& newest, const std::vector<NodeId>& nodes);
-  bool IsLost(const quorum::Member& member) const;
+  // Reports this node's loss, and sets `lost_` if this node must restart the shard.
+  void Look(const quorum::ConfigurationPtr& newest);
+  void Announce(const quorum::Configuration& newest, const std::vector<NodeId>& nodes, bool fetching);
   // Returns the node that should restart the shard. The ID is empty while a running node has not answered, or if no
   // node may lead.
   NodeId ChooseHeir(const quorum::Configuration& newest, const std::vector<NodeId>& nodes) const;
 
   const Parts parts_;
-  bool automatic_ = false, in_memory_ = false, emptied_ = false;
+  bool automatic_ = false, emptied_ = false;
   uint64_t offset_ = 0, epoch_ = 0;   // see proto::CopyState::Loss
   quorum::Member last_in_sync_;       // this node's copy when it was last a member
   std::map<NodeId, Notice> notices_;  // of the group's nodes, including this one

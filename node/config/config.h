@@ -118,6 +118,7 @@ struct Config {
   bool skip_unsupported_keys = false;
   storage::AppendFsync appendfsync = storage::AppendFsync::kEverySec;
   WriteCommit write_commit = WriteCommit::kMemory;
+  bool write_commit_given = false;
   QuorumReads quorum_reads = QuorumReads::kLinearizable;  // see QuorumReadsOf
   bool quorum_reads_given = false;
   bool lazyfree_lazy_user_del = false, lazyfree_lazy_user_flush = false, lazyfree_lazy_expire = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "bus/runtime/state_file.h"
+#include "node/config/commit_modes.h"
 #include "node/config/start.h"
 #include "node/config/text.h"
 #include "proto/bus.pb.h"
@@ -13,12 +14,13 @@
 namespace skein::node {
 namespace {
 
-// Whether a start without the AOF could abandon an in-sync copy.
+// Whether a start without the AOF could abandon an in-sync copy, which only an operator could then replace.
 bool MayHaveCopyOnDisk(const Config& config) {
   const storage::DataSetOptions options = DataSetOptionsOf(config);
   storage::FileSystem* const fs = storage::FileSystemOf(options);
+  if (ModeOf(config).unattended || storage::IsMarkedUnsynced(options)) return false;
   if (!absl::IsNotFound(storage::ReadCopyId(fs, storage::AppendDir(options)).status())) return true;
-  return config.write_commit != WriteCommit::kQuorumMemory && !storage::IsMarkedInMemory(options);
+  return !ModeOf(config).copy_ends_with_process && !storage::IsMarkedInMemory(options);
 }
 
 }  // namespace
@@ -46,7 +48,7 @@ absl::Status CheckSavedRole(const Config& config) {
   if (governed && !config.appendonly && MayHaveCopyOnDisk(config)) {
     return absl::FailedPreconditionError(
         "'appendonly no': write-commit quorum was in force for this node's shard when the node stopped. Start it with "
-        "'appendonly yes'. To leave the mode, remove only 'write-commit quorum' on every node, and turn the AOF off "
+        "'appendonly yes'. To leave the mode, set 'write-commit memory' on every node, and turn the AOF off "
         "once CLUSTER INFO shows cluster_quorum_state:off. With 'write-commit quorum-memory', turn it off once that "
         "shows cluster_quorum_copy_kind:memory");
   }

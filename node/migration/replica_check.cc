@@ -28,11 +28,12 @@ const bus::TopologyNode* FindLaggingReplica(const bus::Topology& topology, std::
   return nullptr;
 }
 
-const bus::TopologyNode* FindReplicaNotInSync(const bus::Topology& topology) {
+const bus::TopologyNode* FindReplicaNotInSync(const bus::Topology& topology, bool skips_unpromoted) {
   const auto& groups = topology.quorum.groups;
   const auto own = std::ranges::find(groups, topology.me().shard_id(), &bus::ShardConfiguration::shard_id);
   for (size_t i = 0; own != groups.end() && i < topology.nodes.size(); ++i) {
     const bus::TopologyNode& node = topology.nodes[i];
+    if (node.no_failover && skips_unpromoted) continue;
     if (!node.primary && node.primary_index == 0 && std::ranges::count(own->members, i) == 0) return &node;
   }
   return nullptr;

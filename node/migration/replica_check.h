@@ -20,8 +20,9 @@ struct ReplicaGoal {
 const bus::TopologyNode* FindLaggingReplica(const bus::Topology& topology, std::vector<AckBoard::View> flows,
                                             const ReplicaGoal& goal);
 
-// Under write-commit quorum: a replica of this node that is not an in-sync copy, or null.
-const bus::TopologyNode* FindReplicaNotInSync(const bus::Topology& topology);
+// Under write-commit quorum: a replica of this node that is not an in-sync copy, or null. With `skips_unpromoted`,
+// replicas that are never promoted automatically do not count.
+const bus::TopologyNode* FindReplicaNotInSync(const bus::Topology& topology, bool skips_unpromoted);
 
 }  // namespace skein::node
 

@@ -140,7 +140,8 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
     const bool electable = replicas == Replicas::kElectable;
     // The commit point includes only in-sync copies, and the source is about to delete all of its own.
     if (electable && parts.home->routing().governed()) {
-      if (const bus::TopologyNode* missing = FindReplicaNotInSync(*parts.home->topology()))
+      const bool skips_unpromoted = ModeOf(parts.loop->config()).unattended;
+      if (const bus::TopologyNode* missing = FindReplicaNotInSync(*parts.home->topology(), skips_unpromoted))
         return ReplicaIsBehind(*missing);
       if (parts.home->topology()->quorum.good_replicas < MinReplicas(parts.loop->config())) {
         return absl::UnavailableError("the target has fewer in-sync replicas than min-replicas-to-write");

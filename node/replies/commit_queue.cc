@@ -93,7 +93,8 @@ CommitInputs CommitQueue::Inputs() const {
           .node_timeout_ms = loop_->config().cluster_node_timeout,
           .min_replicas = loop_->config().min_replicas_to_write,
           .has_lease = bus == nullptr || bus->writable_until_ms() > now,
-          .is_replica = home_->gate().guard.replica};
+          .is_replica = home_->gate().guard.replica,
+          .awaits_outsiders = !ModeOf(loop_->config()).unattended};
 }
 
 LogWaits::Reached CommitQueue::ReachedOf(uint32_t shard) {

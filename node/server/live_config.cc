@@ -370,7 +370,8 @@ void LiveConfig::SetAndSwitchAof(const ConfigPairs& pairs, const Done& done) {
   };
   if (!next->appendonly) {
     const bus::TopologyPtr cluster = bus_->topology();
-    if (cluster != nullptr && cluster->quorum.governed && !cluster->quorum.in_memory) {
+    if (cluster != nullptr && cluster->quorum.governed && cluster->quorum.copy_kind == bus::CopyKind::kDisk &&
+        !ModeOf(*next).unattended) {
       return finish(SetFailed("appendonly",
                               "write-commit quorum is still in force: change it on every node first, or set "
                               "quorum-memory and wait until CLUSTER INFO shows cluster_quorum_copy_kind:memory"));

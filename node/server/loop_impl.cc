@@ -98,7 +98,7 @@ void LoopImpl::OnGateChanged(const bus::Topology* before) {
     replication_.OnTopology(*topology());
     const bus::QuorumStatus& quorum = topology()->quorum;
     if (quorum.governed != (before != nullptr && before->quorum.governed) ||
-        quorum.in_memory != (before != nullptr && before->quorum.in_memory)) {
+        (before != nullptr && quorum.copy_kind != before->quorum.copy_kind)) {
       OnConfig();
     }
     publisher_.DropForeignChannels();

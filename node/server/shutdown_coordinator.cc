@@ -10,7 +10,7 @@ namespace {
 bool IsLastCopyInMemory(const bus::Topology& cluster) {
   const bus::QuorumStatus& quorum = cluster.quorum;
   const auto shard = std::ranges::find(quorum.groups, cluster.me().shard_id(), &bus::ShardConfiguration::shard_id);
-  if (!quorum.in_memory || !quorum.verified || shard == quorum.groups.end()) return false;
+  if (quorum.copy_kind != bus::CopyKind::kMemory || !quorum.verified || shard == quorum.groups.end()) return false;
   // A copy that has stopped stays a member for as long as its shard is idle or has no majority.
   const auto remains = [&](bus::NodeIndex member) {
     return member != 0 && member != bus::kNobody && cluster.nodes[member].link_up;
@@ -75,7 +75,7 @@ absl::Status ShutdownCoordinator::Prepare(const ShutdownOptions& of_signal, cons
   }
   const bus::TopologyPtr cluster = topology_();
   LOG_IF(WARNING, cluster != nullptr && IsLastCopyInMemory(*cluster))
-      << "shutting down the last reachable in-sync copy of this shard: with write-commit quorum-memory, the shard "
+      << "shutting down the last reachable in-sync copy of this shard: the copy is in memory, so the shard "
          "stops and loses the writes that no snapshot or AOF has; see ops/runbooks/stopped-shard.md";
   return absl::OkStatus();
 }

@@ -112,8 +112,8 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   const bus::Bus::SavedQuorum quorum =
       config()->cluster_enabled ? bus::Bus::ReadSavedQuorum(BusOptionsOf(*config())) : bus::Bus::SavedQuorum();
   // The state file alone does not decide: it may be from before the node became a voter.
-  const bool restored =
-      (config()->write_commit == WriteCommit::kQuorum || quorum.takes_part) && CopyIdWasDeleted(options);
+  const bool always_has_id = ModeOf(*config()).governed && ModeOf(*config()).needs_aof;
+  const bool restored = (always_has_id || quorum.takes_part) && CopyIdWasDeleted(options);
   const absl::Status room = options.aof_implied ? CheckRoomForFirstAof(*config()) : absl::OkStatus();
   absl::StatusOr<std::unique_ptr<storage::DataSet>> data =
       MayStartWithoutAof(*config(), options, room) ? room : options_.open_data(options);

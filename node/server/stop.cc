@@ -54,6 +54,7 @@ absl::Status NodeImpl::Stop() {
   if (data_.get() != nullptr) {
     const absl::Status closed = data().CloseForShutdown();
     if (!closed.ok()) LOG(ERROR) << "closing the data set: " << closed.message();
+    if (closed.ok() && replication_ != nullptr) replication_->files().OnClosed();
     if (status.ok()) status = closed;
   }
   loops_.MarkStopped();

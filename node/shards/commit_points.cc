@@ -9,7 +9,7 @@ namespace skein::node {
 // While write-commit quorum is being switched on or off, the directive and the cluster differ. The stricter one counts.
 void CommitPoints::Configure(const Config& config, bool logged) {
   confirms_applied_ = copies_->confirms_applied();
-  uses_memory_logs_ |= confirms_applied_ || ModeOf(config).copy_ends_with_process;
+  uses_memory_logs_ |= confirms_applied_ || (ModeOf(config).governed && !ModeOf(config).needs_aof);
   const bool syncs = SyncsEachWrite(config) && (logged || !uses_memory_logs_);
   on_disk_ = syncs || (fence_.governed() && !confirms_applied_);
   policy_ = &local_;

@@ -41,8 +41,8 @@ class CommitPoints {
   bool on_disk() const { return on_disk_; }
   // See CopyBoard.
   bool confirms_applied() const { return confirms_applied_; }
-  // Whether this process has used write-commit quorum-memory. If so, commit points apply to its logs even without an
-  // AOF.
+  // Whether this process has used a governed mode that needs no AOF. If so, commit points apply to its logs even
+  // without an AOF.
   bool uses_memory_logs() const { return uses_memory_logs_; }
   bool awaits_replicas() const { return policy_ != &local_; }
 

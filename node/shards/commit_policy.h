@@ -19,6 +19,8 @@ struct CommitInputs {
   uint32_t min_replicas;  // min-replicas-to-write
   bool has_lease;         // no other node can have replaced this primary
   bool is_replica;
+  // Whether a governed shard with too few in-sync copies for `min_replicas` waits for its other replicas.
+  bool awaits_outsiders = true;
 };
 
 // Why waiting replies fail. Without an error, they keep waiting.

@@ -59,7 +59,7 @@ bool TermFence::CheckLease(uint64_t now) {
 
 storage::Lsn QuorumCommit::Confirmed(const CommitInputs& in, uint32_t shard, storage::Lsn local) {
   const storage::Lsn synced = fence_->deposed() ? 0 : std::min(local, fence_->Synced(shard));
-  return CountsReplicas(in) ? fallback_->Confirmed(in, shard, synced) : synced;
+  return CountsReplicas(in) && in.awaits_outsiders ? fallback_->Confirmed(in, shard, synced) : synced;
 }
 
 CommitFailure QuorumCommit::OnTick(const CommitInputs& in, HasWaited waited) {

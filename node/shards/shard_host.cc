@@ -111,7 +111,8 @@ void ShardHost::Configure(const Config& config, uint64_t version) {
     s.slot_stats = std::make_unique<SlotStats>(shard_count_);
   }
   if (log() == nullptr) return;
-  const bool confirms_syncs = s.gate.routing->governed() && !s.gate.routing->topology()->quorum.in_memory;
+  const bool confirms_syncs =
+      s.gate.routing->governed() && s.gate.routing->topology()->quorum.copy_kind == bus::CopyKind::kDisk;
   log()->set_fsync(confirms_syncs ? storage::AppendFsync::kAlways : EffectiveFsync(config));
   if (storage::Backlog* const backlog = log()->backlog()) backlog->set_limit(BacklogOfShard(config));
 }

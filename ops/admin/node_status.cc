@@ -67,6 +67,7 @@ absl::Status ReadClusterStatus(Connection& connection, StatusDetail detail, Node
   node->quorum_state = InfoField(info.text, "cluster_quorum_state");
   if (node->quorum_state == "off") node->quorum_state.clear();
   node->in_memory = !node->witness && InfoField(info.text, "cluster_quorum_copy_kind") == "memory";
+  node->unattended = InfoField(info.text, "cluster_quorum_mode") == "in-sync";
   const std::string in_sync = InfoField(info.text, "cluster_quorum_in_sync_nodes");
   node->out_of_sync = !in_sync.empty() && in_sync.find(node->id) == std::string::npos;
   node->stopped = InfoField(info.text, "cluster_quorum_stopped");

@@ -46,7 +46,8 @@ struct NodeStatus {
   std::string cluster_id;
   std::string cluster_state;
   std::string quorum_state;  // of write-commit quorum; empty if it is off
-  bool in_memory = false;    // the node holds a copy under write-commit quorum-memory
+  bool in_memory = false;    // the node holds a copy that ends with its process
+  bool unattended = false;   // the node has write-commit in-sync
   bool out_of_sync = false;  // the shard uses write-commit quorum, and this node is not an in-sync copy
   std::string stopped;       // why write-commit quorum keeps the node from serving
   bool clients_failing = false;

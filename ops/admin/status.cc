@@ -33,6 +33,7 @@ struct Totals {
   int64_t epoch = 0;
   std::set<std::string> quorum_states;
   bool in_memory = false;  // while the quorum modes are mixed, only the weaker promise holds
+  bool unattended = false;
   bool well = true;
   bool unsharded = false;
   const NodeStatus* standby = nullptr;  // the node that knows most about the link, unless the cluster accepts writes
@@ -61,6 +62,7 @@ Totals TotalsOf(const NodeStatuses& nodes) {
     totals.up += node.up() ? 1 : 0;
     totals.unsharded = totals.unsharded || node.unsharded;
     totals.in_memory = totals.in_memory || node.in_memory;
+    totals.unattended = totals.unattended || node.unattended;
     totals.served |= node.slots;
     if (KnowsLinkBetter(node, totals.standby)) totals.standby = &node;
     if (node.primary || node.id.empty()) totals.keys += node.keys;
@@ -218,7 +220,10 @@ std::string Headline(const Totals& totals, size_t nodes) {
   }
   text += fmt::format(", {} keys, epoch {}", NumberText(totals.keys), totals.epoch);
   if (!totals.quorum_states.empty()) {
-    text += fmt::format(", write-commit {} {}", totals.in_memory ? "quorum-memory" : "quorum",
+    text += fmt::format(", write-commit {} {}",
+                        totals.unattended  ? "in-sync"
+                        : totals.in_memory ? "quorum-memory"
+                                           : "quorum",
                         fmt::join(totals.quorum_states, "/"));
   }
   return "  " + Paint(verdict, Style::kBold) + ": " + SafeText(text) + "\n" + StandbyLine(totals.standby) + "\n";

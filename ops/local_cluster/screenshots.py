@@ -104,7 +104,7 @@ class Camera:
 
 def tour(camera: Camera, nodes: list[launcher.Server], seconds: int) -> None:
     camera.open(nodes[0])
-    camera.await_text("write-commit quorum is in force")
+    camera.await_text("Synchronous replication is in force")
     with load(nodes[0]):
         time.sleep(seconds)  # The charts fill meanwhile.
         camera.take("console", "The cluster is healthy", ".nodes")

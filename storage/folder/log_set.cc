@@ -260,6 +260,7 @@ LogStats LogSet::stats() const {
     // Of several reasons, one that still holds.
     if (stats.last_error.empty() || (stats.last_write_ok && !mine.ok)) stats.last_error = writer.LastReason();
     stats.last_write_ok = stats.last_write_ok && mine.ok;
+    stats.sync_failed |= writer.state() == AofWriter::State::kPoisoned;
   }
   return stats;
 }

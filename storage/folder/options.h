@@ -136,7 +136,8 @@ struct LogStats {
   uint64_t fsyncs = 0;
   uint64_t writes = 0;
   bool last_write_ok = true;
-  std::string last_error;  // the latest reason for refusing writes
+  bool sync_failed = false;  // a sync of some log has failed, and that log has not been rewritten since
+  std::string last_error;    // the latest reason for refusing writes
   struct PerShard {
     Lsn end = 0, written = 0, durable = 0;
     uint64_t incr_size = 0, base_size = 0;  // base_size: of the newest base

@@ -12,7 +12,7 @@ QuorumCluster::QuorumCluster(uint64_t seed, const bus::EngineOptions& options, i
     : options_(options),
       plant_(plant),
       world_(seed, options),
-      oracle_(&world_, options.min_replicas, plant != QuorumPlant::kOutsiderStands),
+      oracle_(&world_, options.kept_replicas(), plant != QuorumPlant::kOutsiderStands),
       plane_(&world_, nodes, plant),
       jobs_(&world_, &plane_, nodes, plant),
       clients_(&world_, &plane_, &jobs_, &oracle_, plant),
@@ -20,6 +20,7 @@ QuorumCluster::QuorumCluster(uint64_t seed, const bus::EngineOptions& options, i
   world_.plane = &plane_;
   world_.configure = [this](int n, bus::EngineOptions* own) {
     own->quorum = configured_[n];
+    own->unattended &= own->quorum;
     if (plant_ == QuorumPlant::kBelowMinimum) own->min_replicas = 0;
   };
   world_.closed_slots = [this](int n) { return bus::ToSet(SlotsOf(jobs_.Frozen(n) | jobs_.Given(n))); };
@@ -46,7 +47,7 @@ void QuorumCluster::Configure(int n, bool quorum) {
   world_.Command(n, bus::SettingsCommand{options_.node_timeout_ms, options_.require_full_coverage, options_.no_failover,
                                          options_.replica_validity_factor, options_.migration_barrier,
                                          options_.allow_replica_migration, quorum, options_.min_replicas,
-                                         options_.quorum_timeout_ms});
+                                         options_.quorum_timeout_ms, quorum && options_.unattended});
 }
 
 void QuorumCluster::CheckMembers(int part) {

@@ -132,6 +132,12 @@ void QuorumPlane::Shorten(int n, bool rolled_back) {
   }
 }
 
+void QuorumPlane::LoseUnsynced(int n) {
+  Shorten(n, /*rolled_back=*/true);
+  nodes_[n].folder = world_.random().Next() | 1;
+  nodes_[n].copy = 0;
+}
+
 // ---- Roles
 
 void QuorumPlane::Apply(int n, const bus::TopologyPtr& topology) {

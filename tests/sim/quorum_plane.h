@@ -60,6 +60,8 @@ class QuorumPlane final : public DataPlane {
   // The node, which must be down, loses synced records but keeps its copy ID. `rolled_back`: it also forgets that it
   // had synced them.
   void Shorten(int n, bool rolled_back);
+  // The node, which must be down, loses the ends of its logs and its copy ID, as an unsynced copy does with its host.
+  void LoseUnsynced(int n);
   // It has been shortened, and the engine has not verified it since.
   bool damaged(int n) const { return nodes_[n].damaged; }
 

@@ -333,7 +333,8 @@ class QuorumRun {
     const bool whole_disk = Below(2) == 0;
     whole_disk ? Wipe(n) : world_.Crash(n);
     world_.Log(absl::StrCat("node ", n, " loses its data"));
-    cluster_.plane().LoseFolder(n);
+    const bool loses_power = setup_.options.unattended && !whole_disk && Below(2) == 0;
+    loses_power ? cluster_.plane().LoseUnsynced(n) : cluster_.plane().LoseFolder(n);
     cluster_.After(Below(OneOf({1, 20}) * timeout() / 5), [=, this] { Revive(n); });
   }
 

@@ -31,6 +31,7 @@ struct QuorumSetup {
     options.quorum = !switches || random.Below(2) == 0;
     options.min_replicas = replicas > 0 && random.Below(3) == 0;
     options.quorum_timeout_ms = random.Below(4) == 0 ? 0 : options.node_timeout_ms * 2 / 5;
+    options.unattended = seed / 32 % 3 == 2;
     if (birth != kByItself) return;
     options.seeds = {{"skein", 17000}};
     options.form_primaries = owners;

@@ -1,4 +1,4 @@
-// write-commit quorum-memory: a shard whose in-sync copies have all restarted.
+// A shard that has lost all its in-sync copies, under write-commit quorum-memory and in-sync.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -15,8 +15,12 @@ class RestartedShard : public testing::TestWithParam<int> {
   static constexpr int kNodes = 6, kOwner = 0, kReplica = 3;
   static constexpr int64_t kTimeoutMs = 2000;
 
-  static bus::EngineOptions Options() {
+  explicit RestartedShard(bool unattended = false)
+      : cluster_(static_cast<uint64_t>(GetParam()), Options(unattended), kNodes, QuorumPlant::kNone) {}
+
+  static bus::EngineOptions Options(bool unattended) {
     bus::EngineOptions options;
+    options.unattended = unattended;
     options.node_timeout_ms = kTimeoutMs;
     options.quorum = true;
     return options;
@@ -55,7 +59,7 @@ class RestartedShard : public testing::TestWithParam<int> {
     return found != t.quorum.groups.end() ? *found : bus::ShardConfiguration();
   }
 
-  QuorumCluster cluster_{static_cast<uint64_t>(GetParam()), Options(), kNodes, QuorumPlant::kNone};
+  QuorumCluster cluster_;
   World& world_ = cluster_.world();
 };
 
@@ -106,6 +110,67 @@ TEST_P(RestartedShard, PrefersARemovedCopyThatKeptRunning) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, RestartedShard, testing::Values(1, 2));
+
+class UnattendedShard : public RestartedShard {
+ protected:
+  UnattendedShard() : RestartedShard(/*unattended=*/true) {}
+  void SetUp() override {
+    world_.AddCluster(3, 3);
+    Settle();
+    cluster_.Pass(kTimeoutMs);
+  }
+  // The nodes lose an arbitrary tail of each log, and get new copy IDs.
+  void LosePower(const std::vector<int>& nodes) {
+    for (const int n : nodes) world_.Crash(n);
+    for (const int n : nodes) {
+      cluster_.plane().LoseUnsynced(n);
+      world_.Restart(n);
+    }
+  }
+};
+
+TEST_P(UnattendedShard, WaitsForASilentCopy) {
+  Isolate(kReplica);
+  LosePower({kOwner});
+  cluster_.Pass(5 * kTimeoutMs);
+  EXPECT_FALSE(Leads(kOwner));
+  world_.Heal();
+  Settle();
+  EXPECT_EQ(ShardOfNode(kOwner).takeovers, 0u);
+}
+
+TEST_P(UnattendedShard, ContinuesTheLongestLogOfEachStorageShardAfterAPowerLoss) {
+  cluster_.oracle().Excuse(true);
+  LosePower({0, 1, 2, 3, 4, 5});
+  const uint64_t truncations = cluster_.plane().truncations();
+  Settle();
+  EXPECT_EQ(cluster_.plane().truncations(), truncations) << "a replica had records that the new primary lacked";
+  for (int n = 0; n < kNodes; ++n) EXPECT_EQ(ShardOfNode(n).takeovers, 1u) << n;
+}
+
+TEST_P(UnattendedShard, StartsAgainWhenEveryMemberLacksCommittedRecords) {
+  cluster_.oracle().Excuse(true);
+  for (const int n : {kOwner, kReplica}) world_.Crash(n);
+  for (const int n : {kOwner, kReplica}) {
+    for (int i = 0; i < 5; ++i) cluster_.plane().Shorten(n, /*rolled_back=*/false);
+    world_.Restart(n);
+  }
+  Settle();
+  EXPECT_EQ(ShardOfNode(kOwner).takeovers, 1u);
+}
+
+TEST_P(UnattendedShard, RestoredVotersAdmitEachOtherOnlyWhenAllNodesRun) {
+  for (int n = 0; n < kNodes; ++n) world_.Crash(n);
+  for (int n = 0; n < kNodes; ++n) world_.RewriteDisk(n, [](proto::NodeState* state) { state->set_restored(true); });
+  for (int n = 0; n + 1 < kNodes; ++n) world_.Restart(n);
+  cluster_.Pass(5 * kTimeoutMs);
+  EXPECT_FALSE(Leads(kOwner) || Leads(kReplica));
+  world_.Restart(kNodes - 1);
+  Settle();
+  EXPECT_EQ(ShardOfNode(kOwner).takeovers, 0u);
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, UnattendedShard, testing::Range(1, 7));
 
 }  // namespace
 }  // namespace skein::sim

@@ -7,6 +7,7 @@ from support import clusters, harness
 from support.waits import await_that
 
 MakeNode = Callable[..., harness.Node]
+GOVERNED_MODES = ("quorum", "quorum-memory", "in-sync")
 SETTINGS = {"appendonly": "yes", "write_commit": "quorum", "client_loops": 2, "storage_shards": 2,
             "cluster_node_timeout": 1000}
 # For tests in which no running node may be suspected.
@@ -72,7 +73,7 @@ def form(make_node: MakeNode, primaries: int, replicas: int, spares: int = 0, **
     for node in nodes:
         node.call("CONFIG", "RESETSTAT")
     clusters.form(nodes, roles)
-    if directives.get("write_commit", "quorum") in ("quorum", "quorum-memory", "in-sync"):
+    if directives.get("write_commit", "quorum") in GOVERNED_MODES:
         await_state(nodes, "on")
         await_in_sync(nodes[0], *nodes[primaries:primaries + replicas])
         await_verified(*nodes[primaries:primaries + replicas])

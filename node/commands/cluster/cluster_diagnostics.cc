@@ -14,6 +14,7 @@
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/cluster/cluster_view.h"
 #include "node/commands/parse.h"
+#include "node/config/commit_modes.h"
 #include "node/replication/replication.h"
 #include "node/util/clock.h"
 
@@ -71,8 +72,8 @@ void ClusterInfo(Call& call) {
   const bus::TopologyPtr topology = node->topology();
   const std::string standby =
       node->catalog() != nullptr ? StandbyInfoText(node->catalog()->standby().status(ReadMonoMs())) : "";
-  call.reply->Verbatim("txt",
-                       InfoText(*topology, node->bus()->stats(), serves) + node->balance().MigrationInfo() + standby);
+  call.reply->Verbatim("txt", InfoText(*topology, node->bus()->stats(), serves, ModeOf(*call.config).name) +
+                                  node->balance().MigrationInfo() + standby);
 }
 
 void ClusterLinks(Call& call) {

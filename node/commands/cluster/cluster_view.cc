@@ -17,7 +17,7 @@ using bus::SlotRange;
 using bus::Topology;
 using bus::TopologyNode;
 
-std::string QuorumInfoText(const Topology& topology) {
+std::string QuorumInfoText(const Topology& topology, std::string_view commit_mode) {
   const bus::QuorumStatus& quorum = topology.quorum;
   std::string text = fmt::format("cluster_quorum_state:{}\r\n", QuorumStateName(quorum.state));
   if (quorum.state == bus::QuorumState::kOff && !quorum.governed) return text;
@@ -37,7 +37,8 @@ std::string QuorumInfoText(const Topology& topology) {
   });
   text += fmt::format("cluster_quorum_voters_reachable:{}\r\n", reachable);
   text += fmt::format("cluster_quorum_voters_abstaining:{}\r\n", own.abstaining.size());
-  text += fmt::format("cluster_quorum_copy_kind:{}\r\n", quorum.in_memory ? "memory" : "disk");
+  text += fmt::format("cluster_quorum_mode:{}\r\n", commit_mode);
+  text += fmt::format("cluster_quorum_copy_kind:{}\r\n", bus::CopyKindName(quorum.copy_kind));
   text += fmt::format("cluster_quorum_slow_nodes:{}\r\n", absl::StrJoin(quorum.slow, ","));
   return text + fmt::format(
                     "cluster_quorum_waiting_for:{}\r\ncluster_quorum_configuration:{}\r\ncluster_quorum_in_sync:{}\r\n"
@@ -279,7 +280,7 @@ void ReplyShards(const Topology& topology, const EndpointView& view, ReplyWriter
   }
 }
 
-std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool serves) {
+std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool serves, std::string_view commit_mode) {
   std::string text = fmt::format(
       "cluster_state:{}\r\ncluster_slots_assigned:{}\r\ncluster_slots_ok:{}\r\ncluster_slots_pfail:{}\r\n"
       "cluster_slots_fail:{}\r\ncluster_known_nodes:{}\r\ncluster_size:{}\r\ncluster_current_epoch:{}\r\n"
@@ -294,7 +295,7 @@ std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool 
                       topology.lost_shards_replaced);
   if (topology.unsharded) text += "cluster_sharding:no\r\n";
   if (topology.me().witness) text += "cluster_witness:yes\r\n";
-  text += QuorumInfoText(topology);
+  text += QuorumInfoText(topology, commit_mode);
   uint64_t sent = 0, received = 0;
   for (const bus::MessageCount& count : stats.messages) {
     if (count.sent != 0) text += fmt::format("cluster_stats_messages_{}_sent:{}\r\n", count.type, count.sent);

@@ -27,7 +27,8 @@ std::string NodesText(const bus::Topology& topology, const EndpointView& view);
 void ReplySlots(const bus::Topology& topology, const EndpointView& view, ReplyWriter* reply);
 void ReplyShards(const bus::Topology& topology, const EndpointView& view, ReplyWriter* reply);
 // `serves` false: the cluster may be well, but this node does not answer yet.
-std::string InfoText(const bus::Topology& topology, const bus::BusStats& stats, bool serves);
+std::string InfoText(const bus::Topology& topology, const bus::BusStats& stats, bool serves,
+                     std::string_view commit_mode);
 
 }  // namespace skein::node
 

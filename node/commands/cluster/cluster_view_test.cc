@@ -52,7 +52,7 @@ TEST(ClusterInfo, L37_EachCountOfTheBusStandsUnderItsName) {
   stats.votes_given = 24;
   stats.closes = {{"end-of-stream", 12}, {"bad-checksum", 13}};
   stats.messages = {{"ping", 14, 0}, {"pong", 15, 16}, {"vote", 0, 0}};
-  std::map<std::string, std::string> fields = Fields(InfoText(topology, stats, true));
+  std::map<std::string, std::string> fields = Fields(InfoText(topology, stats, true, "memory"));
   const std::map<std::string, std::string> expected = {
       {"cluster_bus_reads_inline", "1"},
       {"cluster_bus_reads_offloaded", "2"},
@@ -108,7 +108,7 @@ TEST(ClusterNodes, AReplicaShowsItsPrimarysEpoch) {
   EXPECT_EQ(epoch(0), "7");
   EXPECT_EQ(epoch(1), "7");
   EXPECT_EQ(epoch(2), "0");
-  EXPECT_EQ(Fields(InfoText(topology, {}, true))["cluster_my_epoch"], "7");
+  EXPECT_EQ(Fields(InfoText(topology, {}, true, "memory"))["cluster_my_epoch"], "7");
 }
 
 TEST(ClusterSlots, AReplicaWithoutItsDataIsNotToBeReadFrom) {

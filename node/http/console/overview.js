@@ -17,9 +17,9 @@ import { latencyFigures } from "./traffic.js";
 
 const MAX_LEGEND = 24;
 const QUORUM_STATES = {
-  starting: "write-commit quorum is not yet in force for every shard: a failover can lose acknowledged writes.",
-  on: "write-commit quorum is in force: no failover or slot migration loses an acknowledged write.",
-  stopping: "write-commit quorum is being switched off: a failover can lose acknowledged writes.",
+  starting: "Synchronous replication is not yet in force for every shard: a failover can lose acknowledged writes.",
+  on: "Synchronous replication is in force: no failover or slot migration loses an acknowledged write.",
+  stopping: "Synchronous replication is being switched off: a failover can lose acknowledged writes.",
 };
 
 /** @param {Cluster} cluster */

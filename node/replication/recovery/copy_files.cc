@@ -51,11 +51,10 @@ void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis
     if (!configured_primary_.empty()) copy_->origins().SetSource(configured_primary_);
     return;
   }
-  const bool wanted = node_->config()->write_commit == WriteCommit::kQuorum || (quorum && node_->data().logged());
-  if (!memory_.Load(options, quorum) && wanted) folder_id_.Load(options);
+  kind_switch_.Load(options, quorum);
   std::vector<storage::Lsn> ends(node_->shard_count());
   for (uint32_t shard = 0; shard < ends.size(); ++shard) ends[shard] = node_->ShardEnd(shard);
-  synced_offsets_.Load(options, folder_id_.in_memory() ? 0 : folder_id_.get(), ends);
+  synced_offsets_.Load(options, StoredId(), ends);
   if (node_->data().report().restored ||
       std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
     copy_->origins().SetLoadedSnapshot(snapshot_ms);
@@ -99,21 +98,9 @@ void CopyFiles::UpdateStandaloneOrigin(bool following) {
   origin_file_.Save({std::move(origin)}, /*period_ms=*/0);
 }
 
-void CopyFiles::UpdateFolderId(const bus::QuorumStatus& quorum, const role::Role& role) {
-  if (memory_.Tend(role, quorum.governed)) return;
-  const ConfigPtr config = node_->config();
-  if (!config->appendonly) return folder_id_.Clear();
-  // A voter that restarts with an AOF but no ID counts as restored.
-  const bool wanted =
-      config->write_commit == WriteCommit::kQuorum || quorum.governed || quorum.state == bus::QuorumState::kOn;
-  if (wanted && node_->data().logged() && !node_->data().aside() && folder_id_.Poll() && folder_id_.get() == 0) {
-    folder_id_.LoadInBackground(node_->data_control().Options(*config));
-  }
-}
-
 void CopyFiles::UpdateSyncedOffsets(const bus::QuorumStatus& quorum) {
   if (!copy_->CheckComplete().ok()) return;
-  const bool wanted = quorum.governed || node_->config()->write_commit == WriteCommit::kQuorum;
+  const bool wanted = quorum.governed || ModeOf(*node_->config()).governed;
   std::vector<storage::Lsn> durable, ends;
   for (const ShardHost* host : node_->shards().hosts()) {
     const storage::Log* const log = host->current_log();
@@ -121,8 +108,7 @@ void CopyFiles::UpdateSyncedOffsets(const bus::QuorumStatus& quorum) {
     durable.push_back(log->durable());
     ends.push_back(node_->ShardEnd(host->index));
   }
-  synced_offsets_.Tend(wanted && !folder_id_.in_memory() ? folder_id_.get() : 0, durable, ends,
-                       quorum.verified || !quorum.governed);
+  synced_offsets_.Tend(wanted ? StoredId() : 0, durable, ends, quorum.verified || !quorum.governed);
 }
 
 bus::CopyReport CopyFiles::Report(bool recovering) const {
@@ -132,19 +118,20 @@ bus::CopyReport CopyFiles::Report(bool recovering) const {
                          .shortened = synced_offsets_.shortened(),
                          .probe = node_->shards().copies().last_probe()};
   report.asks_for_promise = node_->shards().copies().lease().AsksForPromise(report.probe);
-  report.in_memory = folder_id_.in_memory();
-  report.emptied = !report.whole && memory_.emptied();
+  report.kind = folder_id_.kind();
+  report.emptied = !report.whole && kind_switch_.emptied();
   if (report.folder == 0 || !report.whole) return report;
   for (const ShardHost* host : node_->shards().hosts()) {
     const auto* const log = dynamic_cast<const storage::RecordLog*>(host->current_log());
     if (log == nullptr) {
-      report.whole = !report.in_memory;  // without logs it cannot lead
+      report.whole = report.kind == bus::CopyKind::kDisk;  // without logs it cannot lead
       report.logs.clear();
       report.durable.clear();
       break;
     }
-    const storage::Lsn durable = log->durable(), end = node_->ShardEnd(host->index);
-    report.durable.push_back(node_->shards().copies().confirms_applied() ? std::min(end, log->written()) : durable);
+    const storage::Lsn kept = node_->shards().copies().confirms_applied() ? log->written() : log->durable();
+    const storage::Lsn end = node_->ShardEnd(host->index);
+    report.durable.push_back(std::min(kept, end));
     report.logs.push_back(TipOf(*log, end));
   }
   return report;

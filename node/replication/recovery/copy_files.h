@@ -10,8 +10,8 @@
 #include "bus/api/copy_report.h"
 #include "node/replication/host.h"
 #include "node/replication/receive/local_copy.h"
+#include "node/replication/recovery/copy_kind_switch.h"
 #include "node/replication/recovery/folder_id.h"
-#include "node/replication/recovery/memory_copy.h"
 #include "node/replication/recovery/origin_file.h"
 #include "node/replication/recovery/synced_offsets.h"
 
@@ -28,16 +28,20 @@ class CopyFiles {
   // Loop 0. These write what has changed, in the background.
   void UpdateOrigins(const bus::Topology& topology);
   void UpdateStandaloneOrigin(bool following);
-  void UpdateFolderId(const bus::QuorumStatus& quorum, const role::Role& role);
+  void UpdateFolderId(const bus::QuorumStatus& quorum, const role::Role& role) {
+    kind_switch_.Tend(role, quorum.governed || quorum.state == bus::QuorumState::kOn);
+  }
   void UpdateSyncedOffsets(const bus::QuorumStatus& quorum);
   // Call after the data set has been exchanged, while all loops are paused.
   void OnReplaced() {
     folder_id_.Clear();
-    memory_.OnReplaced();
+    kind_switch_.OnReplaced();
   }
   // See OriginFile::AfterSave.
   void AfterSave(std::function<void()> done) { origin_file_.AfterSave(std::move(done)); }
   void Stop() { origin_file_.Stop(); }
+  // See FolderId.
+  void OnClosed() { folder_id_.OnClosed(); }
 
   // Called on the writer thread of the storage shard's log.
   void OnDurable(uint32_t shard, storage::Lsn lsn) { synced_offsets_.OnDurable(shard, lsn); }
@@ -45,6 +49,9 @@ class CopyFiles {
   bus::CopyReport Report(bool recovering) const;
 
  private:
+  // The ID under which synced-offsets is kept, or 0.
+  uint64_t StoredId() const { return folder_id_.kind() == bus::CopyKind::kMemory ? 0 : folder_id_.get(); }
+
   ReplicationHost* const node_;
   LocalCopy* const copy_;
   OriginFile origin_file_;
@@ -52,7 +59,7 @@ class CopyFiles {
   bool edited_primary_ = false;     // That address is new, and the data does not come from it yet.
   bool uses_snapshot_ = false;      // The node has found an RDB file at startup.
   FolderId folder_id_;
-  MemoryCopy memory_{node_, copy_, &folder_id_};
+  CopyKindSwitch kind_switch_{node_, copy_, &folder_id_};
   SyncedOffsets synced_offsets_;
 };
 

@@ -6,6 +6,7 @@
 #include "bus/api/command.h"
 #include "fmt/format.h"
 #include "glog/logging.h"
+#include "node/config/commit_modes.h"
 #include "node/replication/loop_replication.h"
 
 namespace skein::node {
@@ -39,9 +40,10 @@ void LostDataFailover::Tick() {
   const ConfigPtr config = node_->config();
   if (!config->cluster_enabled) return ReportStandalone();
   // The keys stay until a full synchronization replaces them, which only the primary of the current term can offer.
-  if (config->write_commit == WriteCommit::kQuorumMemory && config->cluster_replace_lost_shards &&
+  const CommitMode& mode = ModeOf(*config);
+  if ((mode.unattended || (mode.governed && config->cluster_replace_lost_shards)) &&
       ShardRestartedWithoutThisCopy(*node_->topology())) {
-    LOG(WARNING) << "cluster-replace-lost-shards: discarding this replica's copy, as the shard has started without it";
+    LOG(WARNING) << "discarding this replica's copy, because its shard has started again without it";
     return copy_->origins().Forget();
   }
   if (const std::string obstacle = Obstacle(); !obstacle.empty()) return Report(obstacle);

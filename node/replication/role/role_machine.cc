@@ -204,7 +204,7 @@ void RoleMachine::OpenReigns(Step& step) {
   Enter(role_.following() ? Phase::kPromoting : Phase::kPrimary);
   uint64_t first_epoch = role_.restarted && topology_ != nullptr ? topology_->current_epoch + 1 : 0;
   // A shard that starts again without data must outrank the snapshots of the history that it abandons.
-  if (topology_ != nullptr && topology_->quorum.governed && topology_->quorum.in_memory)
+  if (topology_ != nullptr && topology_->quorum.governed && topology_->quorum.copy_kind != bus::CopyKind::kDisk)
     first_epoch = std::max(first_epoch, epoch);
   step.effects.emplace_back(BeginReigns{turn_, epoch, first_epoch, role_.restarted && !had_live_source_});
 }

@@ -20,7 +20,7 @@ int64_t ReplicaSet::CountGood(const Config& config) const {
   const int64_t acked_ms = now - int64_t{config.min_replicas_max_lag} * 1000;
   const bus::TopologyPtr topology = node_->topology();
   if (topology != nullptr && topology->quorum.governed &&
-      topology->quorum.awaited.size() >= config.min_replicas_to_write) {
+      (ModeOf(config).unattended || topology->quorum.awaited.size() >= config.min_replicas_to_write)) {
     return topology->quorum.good_replicas;
   }
   if (!ModeOf(config).awaits_replicas) return board_->CountSince(acked_ms);
