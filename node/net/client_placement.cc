@@ -4,7 +4,7 @@ namespace skein::node {
 namespace {
 
 // See EventLoop::load.
-constexpr uint32_t kLightLoad = 50, kSaturatedLoad = 85;
+constexpr uint32_t kLightLoad = 50, kSaturatedLoad = EventLoop::kSaturatedLoad;
 
 std::shared_ptr<void> Counted(std::atomic<uint32_t>* count) {
   ++*count;

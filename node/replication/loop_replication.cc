@@ -33,6 +33,7 @@ LoopReplication::~LoopReplication() = default;
 void LoopReplication::Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts* counts) {
   ShardHost* const host = &node_->shards().at(flow.request.shard);
   host->set_followed(true);
+  delegation_.Recall();
   // The same replica again: what was there is a connection that it has lost.
   for (const auto& s : senders_) {
     if (flow.request.kind != LogsyncRequest::Kind::kAsk && s->host().index == host->index &&
@@ -57,7 +58,7 @@ void LoopReplication::ShareUseHints(ShardHost& host) {
     if (host.log() == nullptr) break;
     const auto frame = std::make_shared<const std::string>(EncodeFrame(FrameType::kUseHints, batch));
     for (const auto& sender : senders_) {
-      if (takes(sender)) sender->hints().Push(host.log()->end(), frame, kQueuedBytesOfNode / node_->shard_count());
+      if (takes(sender)) sender->PushHints(host.log()->end(), frame, kQueuedBytesOfNode / node_->shard_count());
     }
   }
 }
@@ -107,6 +108,7 @@ FlowReceiver* LoopReplication::FindReceiver(uint64_t id) {
 }
 
 void LoopReplication::Send() {
+  delegation_.RecallIfShared();
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Send();
 }
 
@@ -123,6 +125,7 @@ void LoopReplication::CheckWhole(const ShardHost& host) {
 }
 
 void LoopReplication::KeepFeeding() {
+  delegation_.Poll();
   for (const auto& sender : senders_) sender->Poll();
 }
 
@@ -287,6 +290,7 @@ void LoopReplication::OnProgress() {
 }
 
 void LoopReplication::Tick() {
+  delegation_.Review(senders_);
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Tick();
   for (size_t i = 0; i < receivers_.size(); ++i) receivers_[i]->Tick();
   for (const auto& inquiry : inquiries_) inquiry->Tick();
@@ -352,6 +356,7 @@ void LoopReplication::StopStreamers() {
 }
 
 void LoopReplication::Leave(std::string_view why) {
+  delegation_.Stop();
   receivers_.clear();
   inquiries_.clear();
   again_.clear();
@@ -364,6 +369,7 @@ void LoopReplication::Leave(std::string_view why) {
 }
 
 void LoopReplication::Stop() {
+  delegation_.Stop();
   StopStreamers();
   for (const auto& s : senders_) s->Close("this node is shutting down");
   senders_.clear();

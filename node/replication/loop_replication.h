@@ -18,6 +18,7 @@
 #include "node/replication/receive/shape_change.h"
 #include "node/replication/recovery/flow_inquiry.h"
 #include "node/replication/send/export_gate.h"
+#include "node/replication/send/flow_delegation.h"
 #include "node/replication/send/flow_sender.h"
 #include "node/replication/wire/name_lookup.h"
 #include "node/replies/commit_queue.h"
@@ -61,6 +62,7 @@ class LoopReplication final : public LogFollowers {
 
   // ---- Primary's ends
   bool has_senders() const { return !senders_.empty(); }
+  FlowDelegation& delegation() { return delegation_; }
   // A replica has asked for a shard of this loop, which has a log. `error`: empty, or why nobody is served now.
   void Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts* counts);
   FlowSender* FindSender(uint64_t id);
@@ -137,6 +139,7 @@ class LoopReplication final : public LogFollowers {
   NameLookup names_;
   Timer role_timer_{loop_, [this] { events_->OnFlowChanged(); }};
   std::vector<std::unique_ptr<FlowSender>> senders_;
+  FlowDelegation delegation_{this, loop_};
   std::vector<std::unique_ptr<FlowReceiver>> receivers_;
   std::vector<std::unique_ptr<FlowInquiry>> inquiries_;
   std::optional<Upstream> successor_;

@@ -77,6 +77,8 @@ class EventLoop : public LoopClock {
   bool in_script() const { return in_script_.load(std::memory_order_relaxed); }
   // The percentage of the last tick during which the loop was busy. Waiting for a CPU core counts as busy.
   uint32_t load() const { return load_.load(std::memory_order_relaxed); }
+  // From this load on, the loop passes work to the others.
+  static constexpr uint32_t kSaturatedLoad = 85;
   LoopThreads& threads() { return threads_; }
 
   // ---- Life cycle

@@ -49,14 +49,22 @@ void LoopImpl::EndOfBatch() {
 }
 
 bool LoopImpl::EndOfTurn() {
-  if (!locks_.WriteLogs()) return false;
-  if (loop_.stopped()) return true;
-  // After the write, so that replicas get what a restart would find.
-  if (commits_.TakeProbeRequest()) replication_.Probe();
-  if (replication_.has_senders()) {
+  const auto send = [this] {
+    if (commits_.TakeProbeRequest()) replication_.Probe();
+    if (!replication_.has_senders()) return;
     if (commits_.awaits_replicas()) replication_.AskForNew();
     replication_.Send();
+  };
+  // Replicas normally get only what a restart of this node would find. A governed primary must be elected again after a
+  // restart, so it sends first, and all copies write their logs at the same time.
+  const bool sends_first = !loop_.stopped() && home_.routing().governs();
+  if (sends_first) {
+    replication_.delegation().Send(locks_.HomesToWake());
+    send();
   }
+  if (!locks_.WriteLogs(sends_first)) return false;
+  if (loop_.stopped()) return true;
+  if (!sends_first) send();
   commits_.ReleaseHeld();
   forwarder_.Flush();
   if (loop_.draining()) CheckDrained();

@@ -359,7 +359,16 @@ void ShardLocks::Recycle(ShardHost& host, const storage::Log* log) {
   UnlockAll();
 }
 
-bool ShardLocks::WriteLogs() {
+LoopSet ShardLocks::HomesToWake() const {
+  LoopSet homes = 0;
+  for (const uint32_t shard : unwritten_) {
+    const ShardHost& host = shards_->at(shard);
+    if (host.followed() && host.home != loop_->index()) homes |= LoopBit(host.home);
+  }
+  return homes;
+}
+
+bool ShardLocks::WriteLogs(bool sent) {
   LatencyMonitor& latencies = loop_->latency_monitor();
   while (!unwritten_.empty()) {
     ShardHost& host = shards_->at(unwritten_.back());
@@ -378,7 +387,7 @@ bool ShardLocks::WriteLogs() {
     if (!on_loop) return false;
     if (since != 0)
       latencies.Note(LatencyEvent::kLogWrite, static_cast<int64_t>(loop_->rate().Nanos(ReadCycles() - since) / 1e6));
-    if (host.followed() && host.home != loop_->index()) loop_->WakeLater(LoopBit(host.home));
+    if (!sent && host.followed() && host.home != loop_->index()) loop_->WakeLater(LoopBit(host.home));
     if (wrote) Recycle(host, log);
   }
   loop_->FlushWakes();

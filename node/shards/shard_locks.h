@@ -128,8 +128,11 @@ class ShardLocks {
     if (!std::exchange(marks_[shard].unwritten, true)) unwritten_.push_back(shard);
   }
   bool has_unwritten() const { return !unwritten_.empty(); }
+  // The other loops that are the homes of unwritten logs with followers.
+  LoopSet HomesToWake() const;
   // Returns false if another thread has taken over the loop (LoopThreads::Write), which cannot happen during a script.
-  bool WriteLogs();
+  // `sent`: the caller has passed the records on, so their home loops need not be woken.
+  bool WriteLogs(bool sent = false);
 
  private:
   friend class SharedLocks;

@@ -9,7 +9,10 @@
 namespace skein::storage {
 
 Backlog::~Backlog() {
-  for (Cursor* const cursor : cursors_) cursor->backlog_ = nullptr;
+  for (Cursor* const cursor : cursors_) {
+    if (cursor->before_detach_) cursor->before_detach_();
+    cursor->backlog_ = nullptr;
+  }
 }
 
 void Backlog::Add(Block block) {

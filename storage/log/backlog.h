@@ -14,8 +14,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "storage/base/mutex.h"
@@ -90,6 +92,8 @@ class Backlog {
     size_t Peek(iovec* pieces, size_t count, uint64_t max_bytes) const;
     // Moves on by so many bytes, which are there.
     void Skip(uint64_t bytes);
+    // The backlog calls `stop` before it goes. Another thread may use the cursor if `stop` puts an end to that.
+    void set_before_detach(std::function<void()> stop) { before_detach_ = std::move(stop); }
 
    private:
     friend class Backlog;
@@ -97,6 +101,7 @@ class Backlog {
 
     Backlog* backlog_;
     Lsn lsn_;  // changed under the backlog's mutex
+    std::function<void()> before_detach_;
   };
   // A cursor at `lsn`, which is held, or the end; null if it is not. The first cursor needs the shard's lock.
   std::unique_ptr<Cursor> Pin(Lsn lsn);

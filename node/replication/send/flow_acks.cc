@@ -19,6 +19,7 @@ constexpr storage::Lsn kInStepBytes = 1 << 20;
 }  // namespace
 
 void FlowSender::OnReady(int events) {
+  const Delegation::Hold hold(delegation_);
   loop_->FreshenClock();
   if ((events & UV_READABLE) != 0 || flow_.channel->tls() != nullptr) Read();
   if (closed_ || !online_) return;
@@ -103,6 +104,7 @@ bool FlowSender::OnFrame(const Frame& frame) {
 }
 
 void FlowSender::Ask(storage::Lsn received, storage::Lsn durable) {
+  const Delegation::Hold hold(delegation_);
   if (closed_) return;
   asked_.received = std::max(asked_.received, received);
   asked_.durable = std::max(asked_.durable, durable);

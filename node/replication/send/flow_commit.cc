@@ -34,6 +34,7 @@ uint64_t FlowSender::Sendable() const {
 }
 
 void FlowSender::ReportCommit(std::string* out) {
+  if (on_delegate()) return;  // the home loop does it at its next tick
   const storage::Lsn committed = loop_->exports().Reported(*host_);
   if (std::exchange(reported_, committed) != committed) *out += EncodeProbe(FrameType::kCommitted, committed);
 }

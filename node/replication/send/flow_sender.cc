@@ -57,11 +57,12 @@ FlowSender::FlowSender(LoopReplication* loop, ShardHost* host, NewFlow flow, Ack
   NoteMembership();
 }
 
-FlowSender::~FlowSender() = default;
+FlowSender::~FlowSender() { EndDelegation(); }
 
 void FlowSender::CountOutput() { loop_->stats().CountReplicationOutput(flow_.channel->TakeWritten()); }
 
 storage::Backlog* FlowSender::backlog() const {
+  if (on_delegate()) return source_;  // the delegation ends before the backlog does
   storage::Log* const log = host_->log();
   return log == nullptr ? nullptr : log->backlog();
 }
@@ -78,6 +79,7 @@ FlowClient NewFlow::Describe() const {
 }
 
 FlowClient FlowSender::Client() const {
+  const Delegation::Hold hold(delegation_);
   FlowClient client = flow_.Describe();
   client.last_io_ms = std::max(heard_ms_, sent_ms_);
   client.output = cursor_ == nullptr ? 0 : cursor_->lag();
@@ -345,6 +347,7 @@ void FlowSender::GoOnline() {
 // ---- Out of memory --------------------------------------------------------------------------------------------------
 
 bool FlowSender::drained() const {
+  const Delegation::Hold hold(delegation_);
   return closed_ || (online_ && pending_.empty() && later_.empty() && !ask_due_ &&
                      !(quorum_.has_value() && quorum_->probe_due()) && frame_left_ == 0 && Sendable() == 0 &&
                      !hints_.Due(cursor_->lsn()) && messages_.due_at() > cursor_->lsn());
@@ -385,13 +388,27 @@ void FlowSender::AddMessages() {
 }
 
 void FlowSender::Send() {
+  const Delegation::Hold hold(delegation_);
   if (!closed_) UpdateSendLimit();
   if (lent_) return KeepLimit();
   if (!online_ || closed_) return;
   if (backlog() != source_) return Close(kLogReplaced);
   if (cursor_->detached()) return Close("the backlog has been released");
   KeepLimit();
-  if (blocked_ || closed_) return;
+  if (closed_) return;
+  if (rerun_ || (delegation_ != nullptr && delegation_->ended())) EndDelegation();
+  if (blocked_) return Watch();
+  Transmit();
+  if (rerun_ && pending_.empty() && frame_left_ == 0) {
+    // From disk, up to what is pinned.
+    online_ = false;
+    if (spill_ == nullptr) cursor_ = backlog()->Pin(backlog()->end());
+    return StartStreamer(/*records=*/true, rerun_from_, cursor_->lsn(), {});
+  }
+  Watch();
+}
+
+void FlowSender::Transmit() {
   for (uint64_t total = 0; total < kSendBytes;) {
     iovec pieces[kPieces + 1];
     if (frame_left_ == 0) {
@@ -437,13 +454,6 @@ void FlowSender::Send() {
       storage::KillPoint("flow.records-sent");
     }
   }
-  if (rerun_ && pending_.empty() && frame_left_ == 0) {
-    // From disk, up to what is pinned.
-    online_ = false;
-    if (spill_ == nullptr) cursor_ = backlog()->Pin(backlog()->end());
-    return StartStreamer(/*records=*/true, rerun_from_, cursor_->lsn(), {});
-  }
-  Watch();
 }
 
 void FlowSender::Watch() {
@@ -451,7 +461,7 @@ void FlowSender::Watch() {
   bool writing = more;
   // TLS may have to read before it can write.
   if (more && blocked_ && flow_.channel->tls() != nullptr && !flow_.channel->tls()->wants_write()) writing = false;
-  watch_.Arm(UV_READABLE | (writing ? UV_WRITABLE : 0));
+  watch_.Arm((delegation_ == nullptr ? UV_READABLE : 0) | (writing ? UV_WRITABLE : 0));
 }
 
 // ---- Its end --------------------------------------------------------------------------------------------------------
@@ -464,6 +474,7 @@ void FlowSender::EndStreamer() {
 }
 
 void FlowSender::Tick() {
+  const Delegation::Hold hold(delegation_);
   if (closed_) return;
   const Config& config = loop_->config();
   const int64_t now = loop_->now_mono_ms();
@@ -491,6 +502,9 @@ void FlowSender::Tick() {
 
 // Clients may wait for what it had acknowledged just before: its place is given up once every loop has looked.
 void FlowSender::OnEnd(std::string_view why) {
+  const Delegation::Hold hold(delegation_);
+  if (on_delegate()) return CloseAtHome(&FlowSender::OnEnd, why);
+  if (closed_) return;
   last_seat_ = std::move(seat_);
   Close(why);
   loop_->node().commit_signals().CheckAcks([id = id_, node = &loop_->node(), home = loop_->index()] {
@@ -506,7 +520,10 @@ void FlowSender::GiveUpSeat() {
 }
 
 void FlowSender::Close(std::string_view why) {
+  const Delegation::Hold hold(delegation_);
+  if (on_delegate()) return CloseAtHome(&FlowSender::Close, why);
   if (closed_) return;
+  EndDelegation();
   closed_ = true;
   CountOutput();
   if (quorum_.has_value()) quorum_->SetConnected(false);

@@ -1,4 +1,5 @@
-// The primary's end of a flow: on the shard's home loop.
+// The primary's end of a flow: on the shard's home loop. While it is delegated, another loop also sends and reads, so a
+// method that uses what those two change must begin with a Delegation::Hold.
 #ifndef SKEIN_NODE_REPLICATION_SEND_FLOW_SENDER_H_
 #define SKEIN_NODE_REPLICATION_SEND_FLOW_SENDER_H_
 
@@ -9,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -16,6 +18,7 @@
 #include "node/api/session.h"
 #include "node/net/admission.h"
 #include "node/replication/replication.h"
+#include "node/replication/send/flow_delegation.h"
 #include "node/replication/send/flow_spill.h"
 #include "node/replication/send/flow_streamer.h"
 #include "node/replication/send/hint_queue.h"
@@ -82,9 +85,13 @@ class FlowSender {
   void AskForNew();
   // Under write-commit quorum: sends a probe with the next Send.
   void Probe(uint64_t number) {
+    const Delegation::Hold hold(delegation_);
     if (quorum_.has_value()) quorum_->Probe(number);
   }
-  HintQueue& hints() { return hints_; }
+  void PushHints(storage::Lsn after, HintQueue::SharedFrame frame, size_t max_bytes) {
+    const Delegation::Hold hold(delegation_);
+    hints_.Push(after, std::move(frame), max_bytes);
+  }
   // Says why, if that can be said at once, and closes. The loop removes it once it may be: see idle.
   void Close(std::string_view why);
 
@@ -101,7 +108,10 @@ class FlowSender {
     return flow_.request.kind == LogsyncRequest::Kind::kAsk ? kFlowVersion : flow_.request.version;
   }
   // How far the replica has made it durable.
-  storage::Lsn durable() const { return durable_; }
+  storage::Lsn durable() const {
+    const Delegation::Hold hold(delegation_);
+    return durable_;
+  }
   // Closed, and nobody else needs it: it may be destroyed without waiting.
   bool idle() const { return closed_ && !lent_ && !last_seat_ && (spill_ == nullptr || spill_->ended()); }
   // Nothing is left to be sent, as far as this node knows.
@@ -110,6 +120,14 @@ class FlowSender {
   // From a streamer, on the loop.
   void OnSnapshotBegun(storage::Lsn lsn);
   void OnFed(absl::StatusOr<storage::Lsn> reached);
+
+  // ---- flow_delegation.cc
+  // Whether it sends from memory to a replica that confirms records unasked.
+  bool may_delegate() const;
+  void Delegate(std::shared_ptr<Delegation> delegation);
+  // The delegate calls these two within a hold. RunOn reads and sends, and returns whether nothing is left to send.
+  int fd() const { return flow_.channel->fd(); }
+  bool RunOn(LoopReplication* delegate, bool readable);
 
  private:
   void Refuse(std::string_view error);
@@ -130,6 +148,8 @@ class FlowSender {
   void CopyOpenFrame();
   // Appends the Pub/Sub messages that are due to `pending_`, with the records between them if those are short.
   void AddMessages();
+  // Writes to the socket until it is full, nothing is left, or others should have their turn.
+  void Transmit();
   void Watch();
   void OnReady(int events);
   void Read();
@@ -147,6 +167,12 @@ class FlowSender {
   uint64_t Sendable() const;
   // Appends a frame with the commit point, if that has changed.
   void ReportCommit(std::string* out);
+  // ---- flow_delegation.cc
+  // Whether the caller is the delegate, which may use neither the storage shard's log nor `watch_`.
+  bool on_delegate() const;
+  void EndDelegation();
+  // Ends the delegation, and has the home loop call `close`.
+  void CloseAtHome(void (FlowSender::*close)(std::string_view), std::string_view why);
   // ---- flow_lag.cc
   // If it pins too much of the backlog, it goes on from the AOF or a spill, or closes.
   void KeepLimit();
@@ -159,7 +185,7 @@ class FlowSender {
 
   storage::Backlog* backlog() const;
 
-  LoopReplication* const loop_;
+  LoopReplication* loop_;  // the home loop, or during RunOn the delegate
   ShardHost* const host_;
   NewFlow flow_;
   AckBoard::Seat seat_, last_seat_;
@@ -176,7 +202,7 @@ class FlowSender {
   bool rerun_ = false;
   storage::Lsn rerun_from_ = 0;
 
-  const storage::Backlog* source_ = nullptr;  // stays the same when the AOF is enabled or disabled
+  storage::Backlog* source_ = nullptr;  // stays the same when the AOF is enabled or disabled
   std::unique_ptr<storage::Backlog::Cursor> cursor_;
   std::string pending_;  // goes out before the open frame's bytes
   size_t pending_sent_ = 0;
@@ -191,6 +217,7 @@ class FlowSender {
   bool in_step_ = false;                     // see AckBoard::Seat::KeepStep
   storage::Lsn received_ = 0, durable_ = 0;  // acknowledged
   std::optional<QuorumFlow> quorum_;
+  std::shared_ptr<Delegation> delegation_;  // only the home loop changes it
   HintQueue hints_;
   MessageQueue messages_;
   Followers::Registration gets_messages_;
