@@ -36,6 +36,8 @@
   ops/bench fullsync   time of a full synchronization, and its effect on the primary's clients and memory
   ops/bench follow     time of a full synchronization from a Redis primary, and of applying its writes
   ops/bench replica    CPU time that a replica adds to a write on its primary
+  ops/bench defaults   CPU time of a primary and one replica with default settings, against Valkey's defaults and
+                       the peers with an AOF and WAIT 1; --only near,far. --against adds a build with its own defaults
   ops/bench quorum     write-commit quorum with three copies, against the peers with appendfsync always and WAIT 2, on
                        loopback and with network and disk delays; --only near,far. With --write-commit quorum-memory:
                        two copies without an AOF, against the peers with WAIT 1 and with asynchronous replication
@@ -82,12 +84,12 @@ import launcher
 import resp
 import terminal
 from benchmarks import (bench_acl, bench_apply, bench_archive, bench_build, bench_bus, bench_changes, bench_clients,
-                        bench_commands, bench_cores, bench_datasets, bench_defrag, bench_expiry, bench_failover,
-                        bench_hit_rate, bench_idle, bench_import, bench_json, bench_latency, bench_loads, bench_log,
-                        bench_memory, bench_migration, bench_model, bench_peers, bench_proxy, bench_pubsub,
-                        bench_quorum, bench_replication, bench_scaling, bench_scripts, bench_search, bench_snapshot,
-                        bench_stalls, bench_standby, bench_steady, bench_storm, bench_subscribe, bench_threads,
-                        bench_unsharded, servers, termination)
+                        bench_commands, bench_cores, bench_datasets, bench_defaults, bench_defrag, bench_expiry,
+                        bench_failover, bench_hit_rate, bench_idle, bench_import, bench_json, bench_latency,
+                        bench_loads, bench_log, bench_memory, bench_migration, bench_model, bench_peers, bench_proxy,
+                        bench_pubsub, bench_quorum, bench_replication, bench_scaling, bench_scripts, bench_search,
+                        bench_snapshot, bench_stalls, bench_standby, bench_steady, bench_storm, bench_subscribe,
+                        bench_threads, bench_unsharded, servers, termination)
 from benchmarks.bench_peers import Row
 
 PIPELINES = (1, 16, 64)
@@ -168,7 +170,7 @@ def main() -> int:
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "archive", "changes", "standby",
-                                 "loads", "defrag", "datasets", "search",
+                                 "loads", "defrag", "datasets", "search", "defaults",
                                  "hitrate", "scaling", "cores", "latency", "failover", "clients", "steady", "idle",
                                  "pubsub", "subscribe", "proxy", "bus", "model", "apply", "build", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
@@ -185,7 +187,8 @@ def main() -> int:
     parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
                              "loads, commands, scripts, memory, datasets, stalls, latency, idle, scaling (one loop). "
-                             "With threads: the build for the baseline rows. With search: for the writes")
+                             "With threads: the build for the baseline rows. With search: for the writes. With "
+                             "defaults: beside the peers")
     parser.add_argument("--no-peers", action="store_true", help="with scaling, cores and search: measure only Skein")
     parser.add_argument("--slot-locks", choices=("yes", "no"),
                         help="with scaling, cores, model and apply: the value of that directive")
@@ -209,9 +212,10 @@ def main() -> int:
                         help="the valkey-server to use, like SKEIN_VALKEY_SERVER")
     parser.add_argument("--clients", type=int, default=50, help="connections (50)")
     parser.add_argument("--appendfsync", choices=("always", "everysec", "no"), help="measure with the append-only file")
-    parser.add_argument("--write-commit", choices=("memory", "disk", "replica", *bench_failover.QUORUM_MODES),
-                        default="quorum", help="with quorum and idle: the mode to measure; with steady: one of the two "
-                                               "quorum modes (quorum)")
+    parser.add_argument("--write-commit", choices=("memory", "disk", "replica", *bench_failover.GOVERNED_MODES),
+                        help="with quorum and idle: the mode to measure; with steady: one of the two quorum modes "
+                             "(quorum). With defaults: the mode to measure instead of the default")
+    parser.add_argument("--storage-shards", type=int, metavar="N", help="with defaults: the value of that directive")
     parser.add_argument("--cluster-size", type=int, metavar="N",
                         help="with idle and subscribe: nodes (120 and 100; a quarter of that with --quick)")
     parser.add_argument("--defaults", action="store_true",
@@ -223,6 +227,7 @@ def main() -> int:
     for_throughput = ("layouts", "pipelines", "keys", "clients", "appendfsync")
     with_loads = options.what is None and all(getattr(options, x) == parser.get_default(x) for x in for_throughput)
     options.what = options.what or "throughput"
+    options.given_write_commit, options.write_commit = options.write_commit, options.write_commit or "quorum"
     bench_search.complete_options(parser, options)
     options.pairs = options.pairs or (2 if options.quick else 5)
     options.memory_keys = [options.keys] if options.keys else ([1000000] if options.quick else [1000000, 10000000])
@@ -244,7 +249,7 @@ def main() -> int:
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
     comparable = ("throughput", "loads", "commands", "scripts", "memory", "datasets", "threads", "stalls", "scaling",
-                  "latency", "idle", "search")
+                  "latency", "idle", "search", "defaults")
     if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
         parser.error("--against must name a program, and applies to %s" % ", ".join(comparable))
     if options.no_peers and options.what not in ("scaling", "cores", "search"):
@@ -266,7 +271,8 @@ def main() -> int:
              "scaling": bench_scaling.names, "cores": bench_scaling.names, "latency": bench_latency.names,
              "datasets": bench_datasets.names, "steady": bench_steady.names, "quorum": bench_quorum.names,
              "search": bench_search.names, "model": bench_scaling.names, "apply": bench_apply.names,
-             "clients": bench_clients.names, "bus": bench_bus.names}.get(options.what, bench_commands.names)()
+             "clients": bench_clients.names, "bus": bench_bus.names,
+             "defaults": bench_defaults.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
     if options.only is not None and not set(options.only) <= names:
@@ -295,7 +301,7 @@ def main() -> int:
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
              "hitrate": bench_hit_rate.hit_rate, "failover": bench_failover.failover, "clients": bench_clients.clients,
              "scaling": bench_scaling.scaling, "cores": bench_cores.cores, "latency": bench_latency.latency,
-             "model": bench_model.model, "apply": bench_apply.apply,
+             "model": bench_model.model, "apply": bench_apply.apply, "defaults": bench_defaults.defaults,
              "steady": bench_steady.steady, "idle": bench_idle.idle, "pubsub": bench_pubsub.pubsub,
              "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}
     modes = {**every, "build": bench_build.build}

@@ -28,6 +28,7 @@ from benchmarks.bench_peers import Row
 
 IN_MEMORY = "quorum-memory"
 QUORUM_MODES = ("quorum", IN_MEMORY)
+GOVERNED_MODES = (*QUORUM_MODES, "in-sync")
 FAULTS = [(victim, fault) for victim in ("primary", "replica") for fault in ("killed", "frozen")]
 WRITE_INTERVAL = 0.02
 WRITE_TIMEOUT = 0.25
@@ -68,6 +69,10 @@ def appendonly(write_commit: str | None) -> str:
     return "no" if write_commit == IN_MEMORY else "yes"
 
 
+def write_commit_of(node: launcher.Server) -> str:
+    return str(node.call("CONFIG", "GET", "write-commit")[1].decode())
+
+
 def copy_of(node: launcher.Server) -> Copy:
     def write() -> object:
         with node.client(WRITE_TIMEOUT) as client:
@@ -88,7 +93,7 @@ def join(nodes: list[launcher.Server], setup: Setup) -> None:
         node.await_condition(lambda: node.info()["master_link_status"] == "up", "does not synchronize")
     for node in nodes:
         node.await_state("ok")
-    if setup.write_commit in QUORUM_MODES:
+    if setup.write_commit in GOVERNED_MODES:
         nodes[0].await_condition(lambda: nodes[0].cluster_info().get("cluster_quorum_in_sync") == str(setup.copies),
                                  "does not have all copies in sync")
 

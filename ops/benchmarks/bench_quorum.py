@@ -102,13 +102,20 @@ def _copies(place: str, name: str, plan: Plan) -> Iterator[list[servers.Server]]
     for node in nodes:
         node.environment = {"LD_PRELOAD": plan.slow_sync}
     with bench_peers.running(nodes):
-        if name == SKEIN:
-            bench_failover.join(list(nodes), bench_failover.Setup("", 1, len(nodes), plan.write_commit))
-        for node in nodes[1:] if name != SKEIN else ():
-            node.call("REPLICAOF", host, nodes[0].port)
-            node.await_condition(lambda: node.info()["master_link_status"] == "up", "does not synchronize")
-        nodes[0].fill(0, KEYS, VALUE)
+        replicate(nodes, host)
         yield nodes
+
+
+def replicate(nodes: list[servers.Server], host: str) -> None:
+    """Makes the others replicas of the first, which they reach at `host`, and writes the keys."""
+    primary = nodes[0]
+    if not primary.redis:
+        mode = bench_failover.write_commit_of(primary)
+        bench_failover.join(list(nodes), bench_failover.Setup("", 1, len(nodes), mode))
+    for node in nodes[1:] if primary.redis else ():
+        node.call("REPLICAOF", host, primary.port)
+        node.await_condition(lambda: node.info()["master_link_status"] == "up", "does not synchronize")
+    primary.fill(0, KEYS, VALUE)
 
 
 def _await_replicas(nodes: list[servers.Server]) -> None:
@@ -118,17 +125,15 @@ def _await_replicas(nodes: list[servers.Server]) -> None:
         node.await_condition(lambda: int(node.info()["slave_repl_offset"]) >= end, "does not catch up")
 
 
-def _run(nodes: list[servers.Server], load: Load, shape: list[int], plan: Plan) -> Row:
-    """Returns the FIGURES. CPU time is that of all copies."""
+def run(nodes: list[servers.Server], program: str, shape: list[int], write_percent: int, waits: bool,
+        milliseconds: int) -> Row:
+    """Returns the FIGURES. CPU time is that of all copies. With `waits`, the clients send WAIT for all replicas."""
     primary = nodes[0]
-    if not primary.redis:
-        primary.call("CONFIG", "SET", "quorum-reads", load.reads)
-    wait_for = plan.comparison.replicas if primary.redis and load.peers_wait else 0
-    words = [plan.generator, primary.port, *shape, load.write_percent, wait_for, KEYS, plan.milliseconds]
+    words = [program, primary.port, *shape, write_percent, len(nodes) - 1 if waits else 0, KEYS, milliseconds]
     before = sum(node.cpu() for node in nodes)
     done = subprocess.run(list(map(str, words)), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600,
                           check=False)
-    if primary.redis and not load.peers_wait:
+    if not waits and (primary.redis or bench_failover.write_commit_of(primary) not in bench_failover.GOVERNED_MODES):
         _await_replicas(nodes)
     spent = sum(node.cpu() for node in nodes) - before
     if done.returncode != 0:
@@ -137,6 +142,12 @@ def _run(nodes: list[servers.Server], load: Load, shape: list[int], plan: Plan) 
         raise RuntimeError("a replica is no longer in sync, so writes did not wait for it")
     result = json.loads(done.stdout)
     return {**result, "cpu_us_per_op": spent * 1e6 / result["requests"]}
+
+
+def _run(nodes: list[servers.Server], load: Load, shape: list[int], plan: Plan) -> Row:
+    if not nodes[0].redis:
+        nodes[0].call("CONFIG", "SET", "quorum-reads", load.reads)
+    return run(nodes, plan.generator, shape, load.write_percent, nodes[0].redis and load.peers_wait, plan.milliseconds)
 
 
 def measure(fields: Row) -> list[Row]:

@@ -1,4 +1,4 @@
-// The load generator of `ops/bench quorum`. It prints its results as JSON.
+// The load generator of `ops/bench defaults` and `quorum`. It prints its results as JSON.
 //
 // Each connection sends a pipeline of GET and SET, checks the replies, and sends the next. The keys must exist, as
 // ops/benchmarks/servers.py writes them with values of 64 bytes. A pipeline with a write can end with WAIT, which is

@@ -309,6 +309,19 @@ def test_bench_measures_latency(ops: Ops) -> None:
 
 @skein_only
 @pytest.mark.extras
+def test_bench_measures_the_defaults(ops: Ops) -> None:
+    bench_quorum.generator()  # built outside of the time limit
+    code, said = ops("bench", "defaults", "--no-install", "--quick", "--json", "--pairs", 1, "--only", "near",
+                     "--write-commit", "in-sync")
+    assert code == 0, said
+    for row in json.loads(said[said.index("{\n"):])["defaults"]:
+        assert row["write_commit"] == "in-sync"
+        assert [list(figures["cpu_us_per_op"]["medians"]) for figures in row["against"].values()] == [
+            ["skein", "valkey"], ["skein", "redis+aof", "valkey+aof"]]
+
+
+@skein_only
+@pytest.mark.extras
 def test_bench_measures_quorum_with_delays(ops: Ops) -> None:
     bench_quorum.generator(), bench_quorum.slow_sync()  # built outside of the time limit
     code, said = ops("bench", "quorum", "--no-install", "--quick", "--json", "--pairs", 1, "--only", "far",
