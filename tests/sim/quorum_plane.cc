@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "tests/sim/plane_receiver.h"
 
 namespace skein::sim {
@@ -233,8 +234,14 @@ bool QuorumPlane::CheckLease(int n) {
   Node& node = nodes_[n];
   if (!leases_ || node.awaited.empty()) return false;
   if (node.lease->Renew(ClockNanos(n))) NextProbe(n);
-  return std::ranges::all_of(node.awaited,
-                             [&](const auto& p) { return bus::ReadLease::Holds(p->promised, ClockNanos(n)); });
+  const auto grants = [&](const auto& p) { return bus::ReadLease::Holds(p->promised, ClockNanos(n)); };
+  if (!std::ranges::all_of(node.awaited, grants)) return false;
+  // Clients would notice this only if the successor had also removed this node by then.
+  for (const auto& progress : node.awaited) {
+    if (const int other = world_.Find(progress->node_id); other >= 0 && !following(other))
+      world_.Broken(absl::StrCat(kUnsafe, "node ", n, " has a read lease although node ", other, " is a primary"));
+  }
+  return true;
 }
 
 void QuorumPlane::GiveLeasePromise(int n) {

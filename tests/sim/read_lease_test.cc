@@ -9,9 +9,8 @@
 namespace skein::sim::outages {
 namespace {
 
-// Node 0 reads under a lease until it is cut off. After `fault`, its replica, node 3, forces a failover.
-std::string ForceFailoverUnderLease(QuorumPlant plant, const std::function<void(QuorumCluster&)>& before_reads,
-                                    const std::function<void(World&)>& fault) {
+// Node 0 reads under a lease until it is cut off. Then its replica, node 3, forces a failover.
+std::string ForceFailoverUnderLease(QuorumPlant plant, const std::function<void(QuorumCluster&)>& before_reads) {
   bus::EngineOptions options;
   options.node_timeout_ms = kNodeTimeoutMs;
   options.quorum_timeout_ms = bus::kDefaultQuorumTimeoutMs;
@@ -32,7 +31,6 @@ std::string ForceFailoverUnderLease(QuorumPlant plant, const std::function<void(
   for (int i = 0; i < 200 && !cluster.plane().CheckLease(0); ++i) read();
   EXPECT_TRUE(cluster.plane().CheckLease(0));
   CutAll(world, 0, /*out=*/true, /*in=*/true);
-  fault(world);
   for (int i = 0; i < 100; ++i) {
     if (world.applied(3) != nullptr && !world.Owns(3))
       world.Command(3, bus::FailoverCommand{bus::FailoverKind::kForce});
@@ -42,22 +40,20 @@ std::string ForceFailoverUnderLease(QuorumPlant plant, const std::function<void(
   return world.failure();
 }
 
-void ExpectPromiseNeeded(const std::function<void(QuorumCluster&)>& before_reads,
-                         const std::function<void(World&)>& fault) {
-  EXPECT_EQ(ForceFailoverUnderLease(QuorumPlant::kNone, before_reads, fault), "");
-  EXPECT_NE(ForceFailoverUnderLease(QuorumPlant::kNoPromise, before_reads, fault).find("a replaced primary"),
-            std::string::npos);
+void ExpectPromiseNeeded(const std::function<void(QuorumCluster&)>& before_reads) {
+  EXPECT_EQ(ForceFailoverUnderLease(QuorumPlant::kNone, before_reads), "");
+  EXPECT_NE(ForceFailoverUnderLease(QuorumPlant::kNoPromise, before_reads).find("has a read lease"), std::string::npos);
 }
 
 TEST(ReadLease, AWinnerWaitsForThePromiseThatItGaveOnAFlow) {
-  ExpectPromiseNeeded([](QuorumCluster&) {}, [](World&) {});
+  ExpectPromiseNeeded([](QuorumCluster&) {});
 }
 
 TEST(ReadLease, AWinnerWaitsForThePromiseThatItGaveOverTheBus) {
   const auto stall = [](QuorumCluster& cluster) {
     for (int shard = 0; shard < kStorageShards; ++shard) cluster.plane().Stall(3, 0, shard, kNodeTimeoutMs);
   };
-  ExpectPromiseNeeded(stall, [](World&) {});
+  ExpectPromiseNeeded(stall);
 }
 
 }  // namespace

@@ -78,6 +78,16 @@ def test_only_reads_use_the_lease_and_only_until_it_ends(make_node: MakeNode) ->
         assert (reader.reply(), writer.reply()) == (b"old", 0)
 
 
+def test_a_refused_connection_shortens_no_promise(make_node: MakeNode) -> None:
+    """A firewall refuses connections in the same way while the primary runs."""
+    primary, replica, _ = form_shard(make_node, **QUORUM_TIMEOUT_ONLY)
+    leased = time.monotonic()
+    assert primary.call("GET", "b") == b"old"
+    primary.process.kill()
+    overwrite_at_once(replica)
+    assert time.monotonic() - leased > LEASE_SECONDS
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", ["freeze", "partition", "planned", "takeover", "replica-restart"])
 def test_no_read_is_stale_after_a_failover(network: Network, fault: str) -> None:
