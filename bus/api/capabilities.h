@@ -20,6 +20,7 @@ inline constexpr char kUnsupportedRelease[] =
 
 // Each value is the number in NodeRecord::software of the first release with that capability. Later releases keep it.
 enum class Capability : uint32_t {
+  kKeyMoves = 6,   // It reads configurations that have key-by-key migrations.
   kAdmission = 6,  // It proves its member key on the bus.
 };
 

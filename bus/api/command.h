@@ -54,13 +54,17 @@ struct CountFailureReportsCommand {
   std::string id;
 };
 enum class SetSlotKind : uint8_t { kMigrating, kImporting, kStable, kNode };
-// `keys_in_slot`: filled by the node, for NODE ("I still hold keys for hash slot").
+// `keys_in_slot`: filled by the node, for NODE ("I still hold keys for hash slot") and in a governed shard for STABLE.
 struct SetSlotCommand {
   uint16_t slot;
   SetSlotKind kind;
   std::string id;
   uint64_t keys_in_slot;
-  int64_t timeout_ms = 2000;  // of the wait for replicas; 0: none
+  int64_t timeout_ms = kDefaultTimeoutMs;  // of the wait for replicas or voters; 0: none
+  // The SlotMove::session in which the source has synced the empty slot (NODE) or the recalled keys (STABLE), or 0.
+  uint64_t session = 0;
+
+  static constexpr int64_t kDefaultTimeoutMs = 2000;
 };
 // cluster-preferred-endpoint-type: how clients should be told to reach this node.
 enum class EndpointPreference : uint8_t { kIp, kHostname, kUnknown };

@@ -146,6 +146,19 @@ struct TopologyNode {
 struct SlotMove {
   uint16_t slot;
   std::string peer_id;  // 40 hex digits: migrating to / importing from
+
+  // ---- The rest applies to a governed shard (node/migration/KEY_BY_KEY.md).
+  enum class Phase : uint8_t {
+    kUngoverned,
+    kUnpaired,  // the other shard is not known to have opened the slot
+    kOpen,
+    kRecalled,  // neither shard serves the slot until the source has its keys again
+  };
+  Phase phase = Phase::kUngoverned;
+  std::string transfer_id = "";  // 40 hex digits; the same in both shards once they are paired
+  uint64_t session = 0;          // identifies the migration and this shard's term
+  uint64_t fence = 0;            // the target accepts only requests that carry it; 0: none would be accepted
+  bool inherited = false;        // source: the target may have copies of keys from before this session
   bool operator==(const SlotMove&) const = default;
 };
 

@@ -118,6 +118,11 @@ void Consensus::Announce(const Configuration& before, const ConfigurationPtr& ch
   std::vector<NodeId> nodes = before.voters;
   for (const Member& member : before.members) nodes.push_back(member.node);
   for (const Member& member : chosen->members) nodes.push_back(member.node);
+  // The other side of a key-by-key migration waits for each decision.
+  for (const Transfer& transfer : chosen->transfers) {
+    const ConfigurationPtr peer = transfer.by_key ? acceptor_.Newest(transfer.peer_group) : nullptr;
+    if (peer != nullptr) nodes.push_back(peer->primary);
+  }
   std::ranges::sort(nodes);
   nodes.erase(std::unique(nodes.begin(), nodes.end()), nodes.end());
   for (const NodeId& node : nodes) outbox_.push_back({node, {proto::Paxos::DECIDED, chosen}});

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "bus/quorum/key_moves.h"
 #include "bus/state/limits.h"
 
 namespace skein::bus::quorum {
@@ -106,7 +107,8 @@ void SlotChanges::Swept(const Configuration& saved, const NodeId& id) {
 
 void SlotChanges::Revoke(const Configuration& saved, const NodeId& group) {
   for (const Transfer& transfer : Effective(saved)) {
-    if (transfer.stage == Stage::kGiven && transfer.peer_group == group) revoked_.push_back(transfer.id);
+    const bool outgoing = transfer.stage == Stage::kGiven || (transfer.open() && !transfer.incoming());
+    if (outgoing && transfer.peer_group == group) revoked_.push_back(transfer.id);
   }
 }
 
@@ -118,6 +120,7 @@ bool SlotChanges::AdvanceIncoming(Transfer* transfer, Configuration* next) const
     next->epoch = std::max({next->epoch, source->epoch, cluster_->MaxEpoch()}) + 1;
     return false;
   }
+  if (transfer->stage == Stage::kImporting) return AdvanceKeyMove(*groups_, *next, transfer);
   if (transfer->stage == Stage::kExpected) {
     const auto running = [&](const Job& job) { return job.transfer.id == transfer->id; };
     if (std::ranges::none_of(expected_, running)) transfer->stage = Stage::kInDoubt;
@@ -139,13 +142,16 @@ bool SlotChanges::AdvanceOutgoing(Transfer* transfer, const SlotSet& released, C
   if (transfer->stage == Stage::kAborted) {
     return theirs != nullptr && theirs->incoming() && cluster_->HasNodes(transfer->peer_group);
   }
+  if (transfer->stage != Stage::kGiven) {
+    return AdvanceKeyMove(*groups_, *next, transfer) && !released[transfer->slot()] && !Has(revoked_, transfer->id);
+  }
   // The entry is the target's only way to learn that it may take the slots.
   const bool taken = target != nullptr && target->version > transfer->peer_version && theirs == nullptr;
   if (const SlotSet slots = ToSet(transfer->slots);
       (slots & released).any() && (taken || !cluster_->HasNodes(transfer->peer_group))) {
     next->slots = ToRanges(ToSet(next->slots) & ~slots);
     transfer->stage = Stage::kLeftOver;
-    return true;
+    return !transfer->by_key;  // that slot was empty when it was given
   }
   // After a takeover, the target may have lost all knowledge of the transfer. A target that has ended and was founded
   // again has a new generation too, but it took the slots and passed them on.
@@ -169,12 +175,34 @@ void SlotChanges::AbortDoubts(Configuration* next) const {
   });
 }
 
+void SlotChanges::ApplyWanted(Configuration* next) const {
+  SlotSet changed;
+  for (const Transfer& move : wanted_) {
+    if (changed[move.slot()]) continue;
+    changed.set(move.slot());
+    if (const auto known = std::ranges::find(next->transfers, move.id, &Transfer::id); known != next->transfers.end()) {
+      *known = move;
+    } else if (WhyBusy(*next, move).empty()) {
+      next->transfers.push_back(move);
+    }
+  }
+  for (Transfer& transfer : next->transfers) {
+    if (transfer.stage == Stage::kOffered) PairKeyMove(*groups_, *next, &transfer);
+  }
+}
+
+bool SlotChanges::Advance(Transfer* transfer, const SlotSet& released, Configuration* next) const {
+  if (transfer->stage == Stage::kLeftOver) return !Has(swept_, transfer->id);
+  return transfer->incoming() ? AdvanceIncoming(transfer, next) : AdvanceOutgoing(transfer, released, next);
+}
+
 void SlotChanges::Propose(const SlotSet& released, Configuration* next) {
   if (added_.any()) {
     next->slots = ToRanges(ToSet(next->slots) | added_);
     MarkAssigned(*cluster_, next);
   }
   std::erase_if(given_, [&](const Transfer& transfer) { return !Contains(*next, transfer.slots); });
+  ApplyWanted(next);
   std::vector<Transfer> transfers = std::exchange(next->transfers, {});
   for (Transfer transfer : given_) {
     transfer.epoch = next->epoch;
@@ -185,10 +213,7 @@ void SlotChanges::Propose(const SlotSet& released, Configuration* next) {
     if (!job.saved && transfers.size() < kMaxTransfers) transfers.push_back(job.transfer);
   }
   for (Transfer& transfer : transfers) {
-    const bool stays = transfer.stage == Stage::kLeftOver ? !Has(swept_, transfer.id)
-                       : transfer.incoming()              ? AdvanceIncoming(&transfer, next)
-                                                          : AdvanceOutgoing(&transfer, released, next);
-    if (stays) next->transfers.push_back(std::move(transfer));
+    if (Advance(&transfer, released, next)) next->transfers.push_back(std::move(transfer));
   }
   if (released.any()) {
     SlotSet dropped = released;
@@ -205,6 +230,7 @@ void SlotChanges::OnSaved(const Configuration& saved) {
   for (Job& job : expected_) job.saved |= !over(job.transfer.id);
   std::erase_if(expected_, [](const Job& job) { return job.ended && job.saved; });
   std::erase_if(given_, [&](const Transfer& transfer) { return !over(transfer.id); });
+  wanted_.clear();
   std::erase_if(swept_, over);
   std::erase_if(revoked_, [&](const NodeId& id) { return over(id) && !std::ranges::count(given_, id, &Transfer::id); });
   if (added_.any()) added_ &= ~ToSet(saved.slots);

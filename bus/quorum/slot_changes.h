@@ -4,6 +4,7 @@
 #define SKEIN_BUS_QUORUM_SLOT_CHANGES_H_
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "bus/quorum/acceptor.h"
@@ -33,6 +34,11 @@ class SlotChanges {
 
   // ---- From operators.
   void Add(const SlotSet& slots) { added_ |= slots; }
+  // Replaces the entries of key-by-key migrations that the next proposal is to add or replace. They must have been
+  // derived from the configuration that it succeeds.
+  void Want(std::vector<Transfer> moves) { wanted_ = std::move(moves); }
+  // Why `transfer` cannot be added now, as an error reply, or "".
+  std::string WhyBusy(const Configuration& saved, const Transfer& transfer) const;
   // Every node of `group` has been forgotten, so slots that were given to it are served here again.
   void Revoke(const Configuration& saved, const NodeId& group);
 
@@ -44,11 +50,12 @@ class SlotChanges {
   // The transfers that the data plane must obey: a slot stops being served before "given" is proposed.
   std::vector<Transfer> Effective(const Configuration& saved) const;
   // Nothing has been requested that is not saved, and no job runs.
-  bool idle() const { return expected_.empty() && given_.empty() && added_.none(); }
+  bool idle() const { return expected_.empty() && given_.empty() && wanted_.empty() && added_.none(); }
 
  private:
-  std::string WhyBusy(const Configuration& saved, const Transfer& transfer) const;
+  void ApplyWanted(Configuration* next) const;
   // These return false if the transfer is over.
+  bool Advance(Transfer* transfer, const SlotSet& released, Configuration* next) const;
   bool AdvanceIncoming(Transfer* transfer, Configuration* next) const;
   bool AdvanceOutgoing(Transfer* transfer, const SlotSet& released, Configuration* next) const;
   void AbortDoubts(Configuration* next) const;
@@ -63,6 +70,7 @@ class SlotChanges {
   };
   std::vector<Job> expected_;    // imports
   std::vector<Transfer> given_;  // not saved yet
+  std::vector<Transfer> wanted_;
   std::vector<NodeId> swept_, revoked_;
   SlotSet added_;
 };

@@ -244,9 +244,7 @@ void GroupAssertions::OnAllowed(const OperatorCommand& command, bool governed) {
   if (!governed) return;
   CHECK(!std::holds_alternative<BumpEpochCommand>(command)) << "rule 11: BUMPEPOCH is allowed";
   const auto* const set = std::get_if<SetSlotCommand>(&command);
-  if (set == nullptr || set->slot >= kSlots) return;
-  CHECK(set->kind != SetSlotKind::kMigrating && set->kind != SetSlotKind::kImporting)
-      << "rule 11: key-by-key migration is allowed";
+  CHECK(set == nullptr || set->slot >= kSlots) << "rule 11: key-by-key migration bypasses the voters";
 }
 
 void GroupAssertions::OnFailover(const FailoverCommand& command, bool governed) {

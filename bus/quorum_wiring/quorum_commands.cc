@@ -47,29 +47,10 @@ bool QuorumCommands::GovernsOwnerOf(uint16_t slot) const {
   return owner != nullptr && Governed(*groups_, owner->record().shard_id);
 }
 
-// A key-by-key migration that began before the mode can still be completed.
-std::string QuorumCommands::WhyRefused(const SetSlotCommand& c) const {
-  if (c.kind == SetSlotKind::kStable || c.slot >= kSlots) return "";
-  bool refused = census_->any_governed() || group_->governed();
-  if (c.kind == SetSlotKind::kNode) {
-    const Node* const node = table_->FindHex(c.id);
-    refused = node != nullptr && slots_->owner[c.slot] != node->index &&
-              (GovernsOwnerOf(c.slot) || !WhyNotAssign({{c.slot, c.slot}}).empty() ||
-               Governed(*groups_, node->record().shard_id));
-  }
-  return refused ? "ERR Key-by-key migration can lose writes, so write-commit quorum does not allow it. Use CLUSTER "
-                   "MIGRATESLOTS, or CLUSTER ADDSLOTS for a slot without an owner"
-                 : "";
-}
-
 std::string QuorumCommands::WhyRefused(const OperatorCommand& command) const {
-  if (const auto* c = std::get_if<SetSlotCommand>(&command)) return WhyRefused(*c);
   if (const auto* c = std::get_if<ForgetCommand>(&command)) return WhyNotForget(*c);
   if (const auto* c = std::get_if<AddSlotsCommand>(&command)) {
     if (std::string why = WhyNotAssign(c->ranges); !why.empty()) return why;
-  }
-  if (std::holds_alternative<BumpEpochCommand>(command) && (census_->any_governed() || group_->governed())) {
-    return "ERR BUMPEPOCH is not allowed with write-commit quorum: only a shard's voters can move its slots";
   }
   if (const auto* c = std::get_if<DelSlotsCommand>(&command)) {
     for (const SlotRange range : c->ranges) {
@@ -139,6 +120,15 @@ std::string QuorumCommands::WhyNotLeave(const OperatorCommand& command) const {
                  : "";
 }
 
+void QuorumCommands::AwaitFounding() { found_until_ms_ = clock_.now() + kFoundWithinMs; }
+
+// Only a shard's voters move its slots, and they choose the epoch that this takes.
+bool QuorumCommands::On(uint64_t request, const BumpEpochCommand&) {
+  if (!census_->any_governed() && !group_->governed()) return false;
+  out_->Reply(request, absl::StrCat("STILL ", own_->record().config_epoch()));
+  return true;
+}
+
 bool QuorumCommands::On(uint64_t request, const TransferCommand& c) {
   const Node* const peer = table_->FindHex(c.peer_id);
   const bool peer_governed = peer != nullptr && Governed(*groups_, peer->record().shard_id);
@@ -160,7 +150,7 @@ std::string QuorumCommands::Step(const TransferCommand& c, const Node* peer) {
   if (!own_->record().primary_id().empty()) return "ERR Slot migration can only be used on primary nodes.";
   if (c.step == TransferStep::kExpect && (leader == nullptr || leader->ending())) {
     if (FindTransfer(own_->transfers(), *id) != nullptr) return kChanged;
-    found_until_ms_ = clock_.now() + kFoundWithinMs;
+    AwaitFounding();
     return "TRYAGAIN write-commit quorum is not in force for the target";
   }
   if (leader == nullptr || leader->ending() || (c.step != TransferStep::kExpect && c.term != leader->saved().term)) {

@@ -34,14 +34,18 @@ class QuorumCommands {
 
   // The error with which `command` is refused, or "".
   std::string WhyRefused(const OperatorCommand& command) const;
+  // The error with which these slots cannot be assigned to this node although they have no owner, or "".
+  std::string WhyNotAssign(const std::vector<SlotRange>& slots) const;
   // These return false if the other protocol is responsible. Else the request gets one reply, possibly later.
   bool On(uint64_t request, const TransferCommand& c);
+  bool On(uint64_t request, const BumpEpochCommand& c);
   bool AddSlots(uint64_t request, const SlotSet& slots);
   // The caller closes the slots, and passes on the result: the request, unless it is answered here.
   std::vector<Waiting> DeleteSlots(uint64_t request, const SlotSet& slots);
   void Tend();
 
   // A governed group wants to migrate slots here, so this group needs a configuration too.
+  void AwaitFounding();
   bool awaits_founding() const { return clock_.now() < found_until_ms_; }
   size_t waiting() const { return waiting_.size(); }
 
@@ -54,8 +58,6 @@ class QuorumCommands {
   };
 
   bool GovernsOwnerOf(uint16_t slot) const;
-  std::string WhyRefused(const SetSlotCommand& c) const;
-  std::string WhyNotAssign(const std::vector<SlotRange>& slots) const;
   std::string WhyNotForget(const ForgetCommand& c) const;
   std::string WhyNotLeave(const OperatorCommand& command) const;
   std::string Step(const TransferCommand& c, const Node* peer);

@@ -15,8 +15,10 @@ namespace {
 Transfers ToRecordTransfers(const std::vector<quorum::Transfer>& transfers) {
   Transfers out;
   for (const quorum::Transfer& t : transfers) {
-    if (t.stage == quorum::Transfer::Stage::kAborted) continue;
-    out.push_back({t.id, static_cast<TransferStage>(t.stage), t.peer_group, t.slots, t.epoch});
+    using enum quorum::Transfer::Stage;
+    const quorum::Transfer::Stage stage = t.stage == kImporting ? kExpected : t.stage;
+    if (stage > kLeftOver) continue;
+    out.push_back({t.id, static_cast<TransferStage>(stage), t.peer_group, t.slots, t.epoch});
   }
   return out;
 }

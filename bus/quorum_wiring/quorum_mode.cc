@@ -113,7 +113,9 @@ void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
   }
   consensus_.OnMessage(from.id(), *message);
   if (message->step == proto::Paxos::PREPARE || message->step == proto::Paxos::ACCEPT) liveness_.CheckLink(from.id());
-  only_voted_ = message->configuration->group != group_.id();
+  const NodeId& about = message->configuration->group;
+  const auto awaits = [&](const quorum::Transfer& transfer) { return transfer.by_key && transfer.peer_group == about; };
+  only_voted_ = about != group_.id() && !(group_.governed() && std::ranges::any_of(group_.newest()->transfers, awaits));
 }
 
 void QuorumMode::OnMessage(const Node& from, const proto::CopyQuery& in) {
@@ -165,6 +167,10 @@ void QuorumMode::OnForgotten(const Node& node) {
 
 bool QuorumMode::OnOperator(const OperatorEvent& event) {
   if (!in_use()) return false;
+  if (key_moves_.On(event.request, event.command)) return true;
+  if (const auto* c = std::get_if<BumpEpochCommand>(&event.command); c != nullptr && commands_.On(event.request, *c)) {
+    return true;
+  }
   if (std::string error = commands_.WhyRefused(event.command); !error.empty()) {
     parts_.out->Fail(event.request, std::move(error));
     return true;
@@ -230,6 +236,8 @@ void QuorumMode::Tend(Phase phase) {
   group_.assertions().OnObeyed(group_.id(), group_.self(), group_.leader());
   fitness_.Tend();
   failover_.Tend();
+  key_moves_.Tend();
+  open_slots_.Tend();
   // The lease decides again afterwards, so clients would see errors without it.
   const bool has_lease = !parts_.table->self()->owner() || !parts_.lease->over();
   if (!restart_.Tend()) group_.Propose(census_.may_end() && has_lease && !failover_.freezing());
@@ -282,11 +290,11 @@ bool QuorumMode::ReadyToFound() const {
   const OwnState& own = *parts_.own;
   const bool primary = own.started() && own.record().primary_id().empty() && parts_.table->self()->record().primary() &&
                        !parts_.promotion->pending();
-  const bool slots_settled =
-      own.transfers().empty() && own.migrating().empty() && own.importing().empty() && own.slots().closing().none() &&
-      own.record().reserved_epoch() <= own.record().config_epoch() && !parts_.formation->spreading();
+  const bool slots_settled = own.transfers().empty() && open_slots_.MayAdopt() && own.slots().closing().none() &&
+                             own.record().reserved_epoch() <= own.record().config_epoch() &&
+                             !parts_.formation->spreading();
   return primary && slots_settled && group_.has_copy() && !parts_.status->must_sync &&
-         (own.slots().claimed().any() || commands_.awaits_founding());
+         (own.slots().claimed().any() || !own.importing().empty() || commands_.awaits_founding());
 }
 
 // No election under the other protocol may follow the first configuration, so that is committed beforehand.
@@ -300,7 +308,7 @@ void QuorumMode::TendFounding() {
   }
   const Record& said = parts_.table->self()->record();
   if (founding && ToSet(said.claims) == own.slots().claimed() &&
-      (own.slots().claimed().none()
+      (own.slots().claimed().none() && own.importing().empty()
            ? said.transfers.empty()
            : said.founding && said.version == own.record().version() && parts_.committer->CommitRecord())) {
     quorum::Configuration first;
@@ -314,6 +322,7 @@ void QuorumMode::TendFounding() {
       first.version.number = last->version.number + 1;
     }
     quorum::MarkAssigned(view_, &first);
+    open_slots_.Adopt(parts_.random, &first);
     group_.Found(std::move(first), /*takeover=*/false);
     founding = false;
   }
@@ -489,10 +498,12 @@ void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology
     }
   }
   if (group_.lost_copy()) topology->why_not_candidate = reasons::kNotACopy;
-  if (!shown_->governed || !topology->me().primary) return;
-  topology->transfers.clear();
-  for (const Transfer& t : group_.ShownTransfers()) topology->transfers.push_back({t.id.Hex(), t.stage, t.slots});
-  topology->transfers_committed = group_.leader() != nullptr;
+  if (shown_->governed && topology->me().primary) {
+    topology->transfers.clear();
+    for (const Transfer& t : group_.ShownTransfers()) topology->transfers.push_back({t.id.Hex(), t.stage, t.slots});
+    topology->transfers_committed = group_.leader() != nullptr;
+  }
+  open_slots_.Publish(topology);
 }
 
 void QuorumMode::OnPublished(const Topology& topology) {

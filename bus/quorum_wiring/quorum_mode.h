@@ -14,7 +14,9 @@
 #include "bus/placement/formation.h"
 #include "bus/quorum/consensus.h"
 #include "bus/quorum_wiring/fitness.h"
+#include "bus/quorum_wiring/key_move_commands.h"
 #include "bus/quorum_wiring/liveness.h"
+#include "bus/quorum_wiring/open_slots.h"
 #include "bus/quorum_wiring/quorum_census.h"
 #include "bus/quorum_wiring/quorum_commands.h"
 #include "bus/quorum_wiring/quorum_failover.h"
@@ -111,7 +113,7 @@ class QuorumMode final : public OwnershipProtocol {
   std::optional<FailoverCause> StopCause() const;
   // Whether this replica may move to another group automatically.
   bool MayLeaveGroup() const;
-  size_t waiting() const { return commands_.waiting() + failover_.handing_over(); }
+  size_t waiting() const { return commands_.waiting() + key_moves_.waiting() + failover_.handing_over(); }
   // `place` maps each Node::index to that node's index in `topology`.
   void Publish(const std::vector<NodeIndex>& place, Topology* topology) const;
   void OnPublished(const Topology& topology);
@@ -139,6 +141,9 @@ class QuorumMode final : public OwnershipProtocol {
   ShardRestart restart_{{parts_.table, parts_.successors, parts_.options, &view_, &group_, parts_.out}};
   QuorumFailover failover_;
   QuorumCommands commands_;
+  KeyMoveCommands key_moves_{{parts_.table, parts_.own, parts_.slots, &consensus_.groups(), &group_, &commands_,
+                              parts_.random, parts_.clock, parts_.out}};
+  OpenSlots open_slots_{parts_.table, parts_.own, &consensus_.groups(), parts_.dirty};
   ReadProbes read_probes_;
   Reachability reachability_;
   Fitness fitness_;

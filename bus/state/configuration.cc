@@ -51,14 +51,19 @@ bool DecodeId(const std::string& bytes, NodeId* out) {
 
 bool DecodeTransfer(const proto::GroupConfiguration::Transfer& in, Transfer* out) {
   using Stage = Transfer::Stage;
-  constexpr Stage kStages[] = {Stage::kExpected, Stage::kInDoubt, Stage::kGiven, Stage::kLeftOver, Stage::kAborted};
+  constexpr Stage kStages[] = {Stage::kExpected,  Stage::kInDoubt,   Stage::kGiven,
+                               Stage::kLeftOver,  Stage::kAborted,   Stage::kOffered,
+                               Stage::kMigrating, Stage::kRecalling, Stage::kImporting};
   const auto* const stage = std::ranges::find(kStages, in.stage(), [](Stage s) { return static_cast<uint32_t>(s); });
   if (stage == std::end(kStages)) return false;
   out->stage = *stage;
   out->epoch = in.epoch();
   out->peer_version = DecodeVersion(in.peer_version());
+  out->by_key = in.by_key();
+  out->source_term = in.source_term();
   return DecodeId(in.id(), &out->id) && DecodeId(in.peer_group(), &out->peer_group) &&
-         ReadSlots(in.slots(), &out->slots) && !out->slots.empty();
+         ReadSlots(in.slots(), &out->slots) && !out->slots.empty() &&
+         (out->by_key ? CountSlots(out->slots) == 1 && out->stage != Stage::kExpected : out->stage < Stage::kOffered);
 }
 
 bool DecodeLists(const proto::GroupConfiguration& in, Configuration* out) {
@@ -137,6 +142,8 @@ void Encode(const Configuration& configuration, proto::GroupConfiguration* out) 
     WriteSlots(ToSet(transfer.slots), added->mutable_slots());
     added->set_epoch(transfer.epoch);
     EncodeVersion(transfer.peer_version, added->mutable_peer_version());
+    added->set_by_key(transfer.by_key);
+    added->set_source_term(transfer.source_term);
   }
   out->set_ended(configuration.ended);
   out->set_takeovers(configuration.takeovers);

@@ -32,7 +32,7 @@ struct Member {
   bool operator==(const Member&) const = default;
 };
 
-// One group's side of an atomic slot migration.
+// One group's side of a slot migration.
 struct Transfer {
   // The numbers are part of the protocol.
   enum class Stage : uint8_t {
@@ -41,6 +41,11 @@ struct Transfer {
     kGiven = 4,     // source: the target has every write; the slots are not served here
     kLeftOver = 5,  // either: the keys are to be deleted
     kAborted = 6,   // source: the slots will never be given
+    // Only a key-by-key migration has these.
+    kOffered = 7,     // source: the target is not known to import the slot
+    kMigrating = 8,   // source: the target serves the keys that are not here
+    kRecalling = 9,   // source: the slot is closed until the target's keys are back
+    kImporting = 10,  // target: serves the keys that the source does not have
   };
   NodeId id;
   Stage stage = Stage::kExpected;
@@ -48,8 +53,14 @@ struct Transfer {
   std::vector<SlotRange> slots;
   uint64_t epoch = 0;    // the source's epoch when this side's entry was created
   Version peer_version;  // the other group's version at that time
+  bool by_key = false;   // it moves one slot, key by key
+  // Key by key. Target: the source's term whose requests it accepts. Source: the term in which the entries were paired.
+  uint64_t source_term = 0;
 
-  bool incoming() const { return stage == Stage::kExpected || stage == Stage::kInDoubt; }
+  bool incoming() const { return stage == Stage::kExpected || stage == Stage::kInDoubt || stage == Stage::kImporting; }
+  // Whether it is a key-by-key migration that has not ended.
+  bool open() const { return by_key && stage != Stage::kAborted && stage != Stage::kLeftOver; }
+  uint16_t slot() const { return slots.front().first; }
   bool operator==(const Transfer&) const = default;
 };
 

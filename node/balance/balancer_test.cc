@@ -36,6 +36,10 @@ class BalancerTest : public testing::Test, public SlotMigrations {
   void CheckOtherDatabases(const std::string&, uint16_t, std::function<void(const absl::Status&)>) override {}
   void PrepareImport(const std::string&, uint16_t, std::function<void(const absl::Status&)>) override { std::abort(); }
   absl::Status AdmitKey(const bus::Topology&, const Config&, uint16_t, uint64_t) override { std::abort(); }
+  AttemptFence& attempts() override { std::abort(); }
+  void SyncSlot(uint16_t, std::function<void(const absl::Status&)>) override { std::abort(); }
+  void AssignSlot(const bus::SetSlotCommand&, std::function<void(bus::OperatorReply)>) override { std::abort(); }
+  absl::Status SettleSlot(uint16_t, uint64_t) override { std::abort(); }
 
   JobSummary Summary() const override { return summary_; }
   std::vector<MemoryReport> MemoryOfGroups(const bus::Topology& topology) override {

@@ -22,6 +22,7 @@ absl::Status Delivery::Run(bool select) {
   auth.insert(auth.end(), parcel_.credentials.begin(), parcel_.credentials.end());
   // No key leaves before both are answered, or it could land in the wrong database.
   if ((parcel_.credentials.empty() || Ask(auth)) && (!select || Ask({"SELECT", std::to_string(parcel_.db)}))) {
+    receipt_->sent = true;
     parcel_.values->ForEach([this](const storage::RdbItem& item) { Restore(item); });
     ReadOutstanding();
     std::vector<bool>& taken = receipt_->taken;
@@ -51,13 +52,19 @@ void Delivery::Restore(const storage::RdbItem& item) {
       item.expire_at == storage::kNoExpiry ? 0 : std::max<int64_t>(1, item.expire_at - storage::WallClock()));
   const std::string_view command = parcel_.asking ? "RESTORE-ASKING" : "RESTORE";
   const bool has_use = item.use.kind != storage::KeyUse::Kind::kUnknown;
-  storage::AppendRespArrayHeader(4 + (parcel_.replace ? 1 : 0) + (has_use ? 2 : 0), &out_);
+  storage::AppendRespArrayHeader(4 + (parcel_.replace ? 1 : 0) + (has_use ? 2 : 0) + (attempt_.fence != 0 ? 3 : 0),
+                                 &out_);
   for (const std::string_view word : {command, item.key, std::string_view(ttl), std::string_view(payload)})
     AddWord(word);
   if (parcel_.replace) AddWord("REPLACE");
   if (has_use) {
     AddWord(item.use.kind == storage::KeyUse::Kind::kFrequency ? "FREQ" : "IDLETIME");
     AddWord(std::to_string(item.use.value));
+  }
+  if (attempt_.fence != 0) {
+    AddWord("ATTEMPT");
+    AddWord(std::to_string(attempt_.fence));
+    AddWord(std::to_string(attempt_.number));
   }
   if (out_.size() >= kFlushBytes) Flush();
   if (++outstanding_ == kMaxOutstanding) ReadOutstanding();
@@ -99,6 +106,10 @@ void Delivery::ReadOutstanding() {
 
 // The source deletes the keys from all its copies, so a failover of the target must not lose them.
 bool Delivery::AwaitReplicas() {
+  // Its replies have waited for the in-sync copies, but not for their disks.
+  if (attempt_.fence != 0) {
+    return writing_.ok() && reading_.ok() && Ask({"CLUSTER", "SETSLOT", std::to_string(parcel_.slot), "SYNC"});
+  }
   // The replicas are counted again after each WAIT, because one may have failed.
   constexpr int64_t kWaitMs = 100;
   const int64_t began_ms = ReadMonoMs();

@@ -1,4 +1,5 @@
-// The commands that one MIGRATE sends: AUTH, SELECT, a RESTORE for each key, and WAIT. Runs on a worker's thread.
+// The commands that one MIGRATE sends: AUTH, SELECT, a RESTORE for each key, and a wait for the target's copies. Runs
+// on a worker's thread.
 #ifndef SKEIN_NODE_MIGRATION_DELIVERY_H_
 #define SKEIN_NODE_MIGRATION_DELIVERY_H_
 
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "node/migration/attempts.h"
 #include "node/migration/target_link.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/snapshot.h"
@@ -25,6 +27,8 @@ struct Parcel {
   int64_t timeout_ms = 0;
   bool replace = false;
   bool asking = false;  // RESTORE-ASKING instead of RESTORE
+  uint16_t slot = 0;
+  uint64_t fence = 0;  // of a slot that a governed shard migrates (bus::SlotMove); else 0
   storage::RdbEncoderOptions encoding;
   std::unique_ptr<storage::SnapshotChunk> values;
   // Returns how many replicas of the target must currently have a key before it counts as migrated. Null: none.
@@ -35,6 +39,7 @@ struct Receipt {
   // For each key, in the parcel's order, whether the target has stored it. Keys without a reply have no entry.
   std::vector<bool> taken;
   std::string error;  // the reply for the client; empty: OK
+  bool sent = false;  // a key may have reached the target
 };
 
 inline constexpr char kMigrateConnectError[] = "IOERR error or timeout connecting to the client";
@@ -69,6 +74,7 @@ class Delivery {
   TargetLink* const link_;
   const Patience patience_;
   Receipt* const receipt_;
+  const MigrateAttempt attempt_ = MigrateAttempt::Next(parcel_.fence);
   absl::Status writing_, reading_;
   std::string out_;
   size_t outstanding_ = 0;  // RESTOREs without a reply

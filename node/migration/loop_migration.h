@@ -29,6 +29,7 @@ class LoopMigration {
   void OnGateChanged(const bus::Topology* before) {
     if (!parts_.home->gate().is_primary()) migrator_.Abandon();
     sweeper_.OnGateChanged(before);
+    for (ShardHost* const host : parts_.home->hosts()) migrator_.SettleOpenSlots(*host);
   }
   // Call when the loop's storage shards have been replaced.
   void Reset() { sweeper_.Reset(); }

@@ -82,7 +82,7 @@ Receipt MigrateWorker::Deliver(const Parcel& parcel) {
       LogFailure(parcel.target, status);
       return receipt;
     }
-    receipt = {};
+    receipt.error.clear();
   }
   absl::StatusOr<TargetLink> link = TargetLink::Dial(parcel.target, {parcel.timeout_ms, &cancel_});
   if (!link.ok()) {

@@ -16,6 +16,7 @@
 #include "node/migration/job_checks.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/lost_keys.h"
+#include "node/migration/open_slot_tasks.h"
 #include "node/migration/step.h"
 #include "node/replication/send/flow_sender.h"
 #include "node/util/random_id.h"
@@ -190,6 +191,7 @@ void MigrationControl::Accept(Call& call, SlotFlowRequest request) {
       return flow.Send(SlotFlow::Frame::kFunctions, FunctionsPayload(worker)).IgnoreError();
     if (request.kind == Kind::kDatabases) return ReportOtherDatabases(worker, flow, request.slots.front().first);
     if (request.kind == Kind::kSize) return ReportSize(worker, flow, request.slots);
+    if (request.kind >= Kind::kHandOver) return ServeOpenSlot(worker, flow, request, attempts_);
     MigrationJob job =
         JobBetween(request.name, request.kind == Kind::kImport, request.to_id, request.from_id, request.slots);
     if (job.import) job.state = MigrationState::kConnecting;
@@ -273,11 +275,14 @@ void MigrationControl::PrepareImport(const std::string& peer_id, uint16_t slot,
   const bool unlimited = node_->config()->maxmemory == 0 && replicas.maxmemory == 0 && replicas.current;
   // redis-cli --cluster fix repeats the command for a slot that is open.
   const bool open = std::ranges::count(topology->importing, slot, &bus::SlotMove::slot) != 0;
-  if (unlimited || open || peer == nullptr || peer->myself || peer->pfail || peer->fail || !topology->me().primary)
+  const bool governed = topology->quorum.state != bus::QuorumState::kOff;
+  if ((unlimited && !governed) || open || peer == nullptr || peer->myself || peer->pfail || peer->fail ||
+      !topology->me().primary)
     return CopyFunctions(peer_id, std::move(done));
   const SlotFlowRequest request{SlotFlowRequest::Kind::kSize, RandomId(), topology->me().id(), peer_id, {{slot, slot}}};
-  const absl::Status started = Start(NewTask(), [this, request, done](MigrationWorker& worker) {
-    const absl::Status room = CheckRoomForSlot(worker, guard_, request);
+  const absl::Status started = Start(NewTask(), [=, this](MigrationWorker& worker) {
+    absl::Status room = governed ? ClearSlotForImport(worker, slot) : absl::OkStatus();
+    if (room.ok() && !unlimited) room = CheckRoomForSlot(worker, guard_, request);
     room.ok() ? CopyFunctions(request.to_id, done) : done(room);
   });
   if (!started.ok()) done(started);
@@ -306,6 +311,24 @@ void MigrationControl::CheckOtherDatabases(const std::string& peer_id, uint16_t 
     done(dialled.ok() ? flow.Expect(SlotFlow::Frame::kOk) : absl::OkStatus());
   });
   if (!started.ok()) done(started);
+}
+
+void MigrationControl::SyncSlot(uint16_t slot, std::function<void(const absl::Status&)> done) {
+  const absl::Status started = Start(NewTask(), [slot, done](MigrationWorker& worker) {
+    worker.PinTerm();
+    done(SyncSlotOnCopies(worker, slot));
+  });
+  if (!started.ok()) done(started);
+}
+
+void MigrationControl::AssignSlot(const bus::SetSlotCommand& command, std::function<void(bus::OperatorReply)> done) {
+  const absl::Status started =
+      Start(NewTask(), [command, done](MigrationWorker& worker) { done(AssignOpenSlot(worker, command)); });
+  if (!started.ok()) done({bus::OperatorReply::Kind::kError, "TRYAGAIN " + std::string(started.message()), 0});
+}
+
+absl::Status MigrationControl::SettleSlot(uint16_t slot, uint64_t session) {
+  return Start(NewTask(), [slot, session](MigrationWorker& worker) { SettleOpenSlot(worker, slot, session); });
 }
 
 void MigrationControl::OnTopology(const bus::TopologyPtr& topology) {

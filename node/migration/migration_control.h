@@ -45,6 +45,10 @@ class MigrationControl final : public SlotMigrations {
   absl::Status AdmitKey(const bus::Topology& topology, const Config& config, uint16_t slot, uint64_t bytes) override;
   void CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
                            std::function<void(const absl::Status&)> done) override;
+  AttemptFence& attempts() override { return attempts_; }
+  void SyncSlot(uint16_t slot, std::function<void(const absl::Status&)> done) override;
+  void AssignSlot(const bus::SetSlotCommand& command, std::function<void(bus::OperatorReply)> done) override;
+  absl::Status SettleSlot(uint16_t slot, uint64_t session) override;
 
   // Runs TakeSharedFunctions and TakeSharedIndexes. `done` is called once, on any thread.
   void WriteSharedFunctions(std::function<void(const absl::Status&)> done);
@@ -76,6 +80,7 @@ class MigrationControl final : public SlotMigrations {
   PerLoop<LoopMigration> loops_;
   JobBoard board_{[this](const MigrationJob& job) { AddToTimeline(job); }};
   MemoryGuard guard_;
+  AttemptFence attempts_;
   LostKeysFileCount lost_keys_files_;
   std::atomic<bool> sweeping_{false};
   storage::Mutex mutex_;

@@ -12,8 +12,10 @@
 #include "node/config/tls_only.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/migrate_worker.h"
+#include "node/migration/slot_migrations.h"
 #include "node/replication/loop_replication.h"
 #include "node/util/numbers.h"
+#include "storage/base/kill_point.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/snapshot_chunk.h"
 
@@ -25,6 +27,8 @@ thread_local Migrator* packing = nullptr;
 
 constexpr size_t kMaxJobs = 1024;
 constexpr int64_t kDefaultTimeoutMs = 1000;
+constexpr int64_t kAwaitImportMs = 5000;
+constexpr char kNotImporting[] = "TRYAGAIN the target is not known to import the slot: nothing was sent";
 
 bool IsPort(const MigrateTarget& target, uint16_t port) { return target.port == std::to_string(port); }
 
@@ -92,10 +96,15 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
 // The ID of the node that takes new keys of the slot, as far as this node knows; empty if that is this node.
 std::string DestinationOf(const bus::Topology* topology, uint16_t slot) {
   if (topology == nullptr) return "";
-  const auto move = std::ranges::find(topology->migrating, slot, &bus::SlotMove::slot);
-  if (move != topology->migrating.end()) return move->peer_id;
+  if (const bus::SlotMove* const move = FindMove(topology->migrating, slot)) return move->peer_id;
   const bus::NodeIndex owner = topology->owner[slot];
   return topology->Owns(slot) || owner == bus::kNobody ? "" : topology->nodes[owner].id();
+}
+
+// Null unless a governed shard migrates the slot.
+const bus::SlotMove* GovernedMove(const bus::Topology* topology, uint16_t slot) {
+  const bus::SlotMove* const move = topology == nullptr ? nullptr : FindMove(topology->migrating, slot);
+  return move != nullptr && move->session != 0 ? move : nullptr;
 }
 
 }  // namespace
@@ -109,13 +118,19 @@ struct Migrator::Job {
   std::vector<std::string> keys;
   Parcel parcel;
   storage::Lsn needs = 0;  // the commit point from which the values may be sent
-  int64_t packed_ms = 0;
+  int64_t queued_ms = 0, packed_ms = 0;
 
   std::vector<std::string_view> flying;         // the keys that were found, in the parcel's order
   const storage::Database* database = nullptr;  // where they were found; only compared, as it may be flushed
   std::string destination;                      // DestinationOf the slot at that time
   bool abandoned = false;
   std::optional<Receipt> receipt;
+
+  // ---- In a slot that a governed shard migrates
+  uint64_t session = 0;  // see bus::SlotMove
+  std::string reply;     // set once the keys are deleted
+  ShardDone deleted;
+  std::optional<bool> synced;  // whether that deletion has reached the disks
 };
 
 Migrator::Migrator(const MigrationParts* parts, const PerLoop<LoopMigration>* peers)
@@ -145,6 +160,7 @@ void Migrator::Begin(Call& call) {
 
 void Migrator::Enqueue(std::shared_ptr<Job> job) {
   if (jobs_.size() == kMaxJobs) return Refuse(*job, "TRYAGAIN too many MIGRATE commands are waiting for their turn");
+  job->queued_ms = loop_->now_mono_ms();
   jobs_.push_back(std::move(job));
 }
 
@@ -155,10 +171,15 @@ void Migrator::AdvanceJobs() {
   const bool flying = !job.flying.empty();
   ShardHost& host = parts_.locks->shards().OfSlot(job.slot);
   if (job.parcel.values != nullptr) SendIfCommitted(job, host);
-  if (flying && !job.receipt.has_value()) return;
+  if (flying && (!job.receipt.has_value() || (!job.reply.empty() && !job.synced.has_value()))) return;
   const ShardGuard guard(parts_.locks, &host);
   if (!guard || !(flying ? Land(job, host) : Start(job, host))) return;
   if (flying) {
+    // Unless all went well, the target may have a copy of a key that is still here, or get one later.
+    if (job.receipt->sent && !(job.receipt->error.empty() && job.synced.value_or(false))) {
+      host.state().holds.SetDoubt(job.slot, job.session, true);
+      SettleOpenSlots(host);
+    }
     host.state().holds.SetKeys({});
     loop_->NotifyProgressLater(~LoopSet{0});
   }
@@ -181,6 +202,13 @@ absl::Status Migrator::StartWorker() {
 bool Migrator::Start(Job& job, ShardHost& host) {
   if (host.home != loop_->index() || loop_->draining()) {
     Refuse(job, loop_->draining() ? "ERR this node is stopping" : kReshaping);
+    return true;
+  }
+  // The target's IMPORTING may be known here only a moment after it has replied.
+  const bus::SlotMove* const open = job.copy ? nullptr : GovernedMove(parts_.home->topology(), job.slot);
+  if (open != nullptr && open->phase == bus::SlotMove::Phase::kUnpaired) {
+    if (loop_->now_mono_ms() - job.queued_ms < std::min(job.parcel.timeout_ms, kAwaitImportMs)) return false;
+    Refuse(job, kNotImporting);
     return true;
   }
   if (const absl::Status started = StartWorker(); !started.ok()) {
@@ -209,6 +237,9 @@ bool Migrator::Start(Job& job, ShardHost& host) {
     return true;
   }
   job.destination = DestinationOf(parts_.home->topology(), job.slot);
+  if (const bus::SlotMove* const move = GovernedMove(parts_.home->topology(), job.slot); move != nullptr && !job.copy) {
+    job.session = move->session;
+  }
   job.needs = done.point.need;
   job.packed_ms = loop_->now_mono_ms();
   SendIfCommitted(job, host);
@@ -216,14 +247,20 @@ bool Migrator::Start(Job& job, ShardHost& host) {
 }
 
 void Migrator::SendIfCommitted(Job& job, const ShardHost& host) {
+  const bus::SlotMove* const move = job.session == 0 ? nullptr : GovernedMove(parts_.home->topology(), job.slot);
+  const bool accepted = job.session == 0 || (move != nullptr && move->session == job.session && move->fence != 0);
   if (!job.abandoned && worker_ != nullptr) {
-    if (parts_.node->flows_of(loop_->index()).exports().Limit(host, job.needs) >= job.needs) {
+    if (accepted && parts_.node->flows_of(loop_->index()).exports().Limit(host, job.needs) >= job.needs) {
+      job.parcel.slot = job.slot;
+      job.parcel.fence = move != nullptr ? move->fence : 0;
       return worker_->Send(std::exchange(job.parcel, {}));
     }
-    if (loop_->now_mono_ms() - job.packed_ms < job.parcel.timeout_ms) return;
+    const bool changed = job.session != 0 && (move == nullptr || move->session != job.session);
+    if (!changed && loop_->now_mono_ms() - job.packed_ms < job.parcel.timeout_ms) return;
   }
   job.parcel = {};
-  job.receipt = Receipt{{}, "IOERR timeout waiting for the keys to be committed: nothing was sent"};
+  job.receipt =
+      Receipt{{}, accepted ? "IOERR timeout waiting for the keys to be committed: nothing was sent" : kNotImporting};
 }
 
 void Migrator::Pack(Call& call) {
@@ -251,7 +288,15 @@ void Migrator::Pack(Call& call) {
 
 bool Migrator::Land(Job& job, ShardHost& host) {
   if (!job.receipt.has_value()) return false;
+  if (job.synced.has_value()) {
+    Answer(job, job.reply, job.deleted);
+    return true;
+  }
   const std::string& error = job.receipt->error;
+  if (!job.receipt->sent && job.session != 0) {
+    Refuse(job, error);
+    return true;
+  }
   // A failover has frozen the logs. Its outcome decides whether this node may still delete.
   const bool frozen = parts_.home->frozen();
   if (job.abandoned || (frozen && loop_->draining())) {
@@ -261,20 +306,49 @@ bool Migrator::Land(Job& job, ShardHost& host) {
   if (frozen) return false;
   // A target that has been replaced meanwhile will discard what it has acknowledged.
   const bool rerouted = job.destination != DestinationOf(parts_.home->topology(), job.slot);
-  if (!job.copy && (rerouted || host.shard()->migration().pinned_slots().Contains(job.slot))) {
+  // A recall takes no key that is here, and a reconciliation deletes it at the target.
+  const bus::SlotMove* const move = GovernedMove(parts_.home->topology(), job.slot);
+  const bool resettled = move == nullptr
+                             ? job.session != 0
+                             : move->session != job.session || move->phase == bus::SlotMove::Phase::kRecalled;
+  if (!job.copy && (rerouted || resettled || host.shard()->migration().pinned_slots().Contains(job.slot))) {
     Refuse(job,
            "INDOUBT the slot's owner or migration target changed during MIGRATE: no key was deleted, and the target "
            "may have copies");
     return true;
   }
+  if (job.session != 0) storage::KillPoint("migrate.acknowledged");
   const ShardDone done = DeleteTaken(job, host);
   Buffer out;
   ReplyWriter reply(&out, job.caller.resp);
   const bool partial = error.starts_with("ERR") && std::ranges::count(job.receipt->taken, true) != 0;
   error.empty() ? reply.Ok()
                 : reply.Error(partial ? InDoubt(error, "INDOUBT Only some keys were transferred:") : error);
-  Answer(job, out.view(), done);
-  return true;
+  if (job.session == 0 || !error.empty()) {
+    Answer(job, out.view(), done);
+    return true;
+  }
+  job.reply = out.view();
+  job.deleted = done;
+  AwaitSync(job);
+  return false;
+}
+
+// Otherwise a power loss could bring a key back here after a client has changed it at the target.
+void Migrator::AwaitSync(Job& job) {
+  storage::KillPoint("migrate.swept");
+  parts_.node->migrations()->SyncSlot(job.slot, [this](const absl::Status& status) {
+    loop_->Post([this, synced = status.ok()] { jobs_.front()->synced = synced; }, MessageKind::kImmediate);
+  });
+}
+
+// If no thread can be started, the next topology tries again.
+void Migrator::SettleOpenSlots(ShardHost& host) {
+  for (WriteHolds::OpenSlot& open : host.state().holds.open_slots()) {
+    if (!open.unsettled() || open.settling) continue;
+    open.settling = parts_.node->migrations()->SettleSlot(open.slot, open.session).ok();
+    open.overdue = !open.settling;
+  }
 }
 
 // The log is not asked for room again: a command that has started may always append.

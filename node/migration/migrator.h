@@ -35,6 +35,8 @@ class Migrator {
   }
   // The node has become a replica. Cancels the running MIGRATE without deleting any key.
   void Abandon();
+  // Starts a thread for each open slot of `host` that has to be settled with its target. Needs the lock of `host`.
+  void SettleOpenSlots(ShardHost& host);
   void Stop();
   size_t cached_links() const;
 
@@ -50,6 +52,8 @@ class Migrator {
   bool Land(Job& job, ShardHost& host);
   // Sends the values once they are committed, or ends the job with an error in its receipt.
   void SendIfCommitted(Job& job, const ShardHost& host);
+  // Holds the keys of a job whose deletion is logged until that is synced. Its reply is sent then.
+  void AwaitSync(Job& job);
   // Captures the values of the first job. The executor runs it like a command.
   static void Pack(Call& call);
   ShardDone DeleteTaken(const Job& job, ShardHost& host);

@@ -15,6 +15,13 @@ bool HasReached(const AckBoard::View& flow, const ReplicaGoal& goal) {
   return true;
 }
 
+// Every replica of a shard that is not governed counts as a member.
+bool IsInSyncMember(const bus::Topology& topology, const bus::TopologyNode& node) {
+  const auto& groups = topology.quorum.groups;
+  const auto own = std::ranges::find(groups, topology.me().shard_id(), &bus::ShardConfiguration::shard_id);
+  return own == groups.end() || std::ranges::count(own->members, &node - topology.nodes.data()) != 0;
+}
+
 }  // namespace
 
 const bus::TopologyNode* FindLaggingReplica(const bus::Topology& topology, std::vector<AckBoard::View> flows,
@@ -22,19 +29,17 @@ const bus::TopologyNode* FindLaggingReplica(const bus::Topology& topology, std::
   std::erase_if(flows, [&](const AckBoard::View& flow) { return !HasReached(flow, goal); });
   for (const bus::TopologyNode& node : topology.nodes) {
     if (node.primary || node.primary_index != 0) continue;
-    const bool awaited = (!node.pfail && !node.fail) || (goal.unreachable_too && !node.no_failover);
+    const bool awaited = goal.only_in_sync ? IsInSyncMember(topology, node)
+                                           : (!node.pfail && !node.fail) || (goal.unreachable_too && !node.no_failover);
     if (awaited && std::ranges::count(flows, node.id(), &AckBoard::View::id) == 0) return &node;
   }
   return nullptr;
 }
 
 const bus::TopologyNode* FindReplicaNotInSync(const bus::Topology& topology, bool skips_unpromoted) {
-  const auto& groups = topology.quorum.groups;
-  const auto own = std::ranges::find(groups, topology.me().shard_id(), &bus::ShardConfiguration::shard_id);
-  for (size_t i = 0; own != groups.end() && i < topology.nodes.size(); ++i) {
-    const bus::TopologyNode& node = topology.nodes[i];
+  for (const bus::TopologyNode& node : topology.nodes) {
     if (node.no_failover && skips_unpromoted) continue;
-    if (!node.primary && node.primary_index == 0 && std::ranges::count(own->members, i) == 0) return &node;
+    if (!node.primary && node.primary_index == 0 && !IsInSyncMember(topology, node)) return &node;
   }
   return nullptr;
 }

@@ -14,6 +14,7 @@ struct ReplicaGoal {
   std::vector<storage::Lsn> ends;  // by storage shard
   bool durable = false;            // a replica with an AOF must have synced it that far
   bool unreachable_too = false;    // includes suspected and failed replicas, if they could return and be elected
+  bool only_in_sync = false;       // instead, exactly the members of the governed shard are included
 };
 
 // A replica of this node that has not reached the goal, or null. `flows` is from AckBoard::Look.

@@ -33,7 +33,8 @@ class SlotFlow {
     kEnd,
     kUrgentEffects,
     kUseHints,
-    kSize
+    kSize,
+    kKeys
   };
   // Flags in the second byte of the reply to kBegin.
   static constexpr char kWantsUseHints = 1, kWantsSize = 2;

@@ -11,7 +11,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "bus/api/command.h"
 #include "bus/api/topology.h"
+#include "node/migration/attempts.h"
 #include "node/util/group_memory.h"
 
 namespace skein::node {
@@ -76,9 +78,10 @@ struct MemoryReport {
 
 // The arguments of CLUSTER SLOTFLOW (PROTOCOL.md).
 struct SlotFlowRequest {
-  enum class Kind : uint8_t { kImport, kExport, kFunctions, kDatabases, kSize };
+  enum class Kind : uint8_t { kImport, kExport, kFunctions, kDatabases, kSize, kHandOver, kReconcile, kRecall };
   static constexpr std::string_view kVersion = "1";
-  static constexpr std::string_view kKinds[] = {"IMPORT", "EXPORT", "FUNCTIONS", "DATABASES", "SIZE"};
+  static constexpr std::string_view kKinds[] = {"IMPORT", "EXPORT",   "FUNCTIONS", "DATABASES",
+                                                "SIZE",   "HANDOVER", "RECONCILE", "RECALL"};
 
   Kind kind;
   std::string name, from_id, to_id;
@@ -118,6 +121,13 @@ class SlotMigrations {
   // Fails if that primary still has keys of the slot outside database 0. Otherwise as CopyFunctions.
   virtual void CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
                                    std::function<void(const absl::Status&)> done) = 0;
+
+  // ---- Key by key in a governed shard (open_slot_tasks.h). `done` is called once, on any thread.
+  virtual AttemptFence& attempts() = 0;
+  virtual void SyncSlot(uint16_t slot, std::function<void(const absl::Status&)> done) = 0;
+  virtual void AssignSlot(const bus::SetSlotCommand& command, std::function<void(bus::OperatorReply)> done) = 0;
+  // Fails if its thread cannot be started.
+  virtual absl::Status SettleSlot(uint16_t slot, uint64_t session) = 0;
 };
 
 }  // namespace skein::node

@@ -114,7 +114,9 @@ void MigrationWorker::Rest() const {
   if (pace_.rests()) std::this_thread::sleep_for(std::chrono::microseconds(1));  // and the timer's slack of 50
 }
 
-absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::optional<int64_t> timeout_ms) {
+absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::optional<int64_t> timeout_ms,
+                                        std::optional<uint32_t> only_shard) {
+  const uint32_t first = only_shard.value_or(0), last = only_shard.value_or(shards_ - 1);
   std::vector<storage::Lsn> ends(shards_);
   const ShardStep ask = [&](const MigrationParts&, ShardHost& host) {
     if (host.log() == nullptr) return absl::OkStatus();
@@ -137,6 +139,7 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
     return absl::OkStatus();
   };
   const ShardStep replicated = [&](const MigrationParts& parts, ShardHost&) {
+    SKEIN_STEP(CheckTerm(parts.home->topology()));
     const bool electable = replicas == Replicas::kElectable;
     // The commit point includes only in-sync copies, and the source is about to delete all of its own.
     if (electable && parts.home->routing().governed()) {
@@ -147,15 +150,15 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
         return absl::UnavailableError("the target has fewer in-sync replicas than min-replicas-to-write");
       }
     }
-    const ReplicaGoal goal{ends, safety == Safety::kDurable, electable};
+    const ReplicaGoal goal{ends, safety == Safety::kDurable, electable, replicas == Replicas::kInSync};
     const bus::TopologyNode* const behind =
         FindLaggingReplica(*parts.home->topology(), node_->shards().acks().Look(), goal);
     return behind == nullptr ? absl::OkStatus() : ReplicaIsBehind(*behind);
   };
-  for (uint32_t shard = 0; shard < shards_; ++shard) SKEIN_STEP(OnShard(shard, ask));
+  for (uint32_t shard = first; shard <= last; ++shard) SKEIN_STEP(OnShard(shard, ask));
   // Replicas first: with write-commit replica, the commit point would wait for them too, without naming one.
-  if (safety >= Safety::kReplicated) SKEIN_STEP(Retry([&] { return OnShard(0, replicated); }, timeout_ms));
-  for (uint32_t shard = 0; shard < shards_; ++shard) SKEIN_STEP(Retry([&] { return OnShard(shard, look); }));
+  if (safety >= Safety::kReplicated) SKEIN_STEP(Retry([&] { return OnShard(first, replicated); }, timeout_ms));
+  for (uint32_t shard = first; shard <= last; ++shard) SKEIN_STEP(Retry([&] { return OnShard(shard, look); }));
   return absl::OkStatus();
 }
 
@@ -203,12 +206,16 @@ absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
   return absl::OkStatus();
 }
 
-absl::Status MigrationWorker::Tell(bus::TransferCommand command) {
-  command.term = term_.value_or(0);
+bus::OperatorReply MigrationWorker::Submit(const bus::OperatorCommand& command) {
   auto result = std::make_shared<std::promise<bus::OperatorReply>>();
   std::future<bus::OperatorReply> future = result->get_future();
   node_->bus()->Submit(command, [result](bus::OperatorReply reply) { result->set_value(std::move(reply)); });
-  const bus::OperatorReply reply = future.get();
+  return future.get();
+}
+
+absl::Status MigrationWorker::Tell(bus::TransferCommand command) {
+  command.term = term_.value_or(0);
+  const bus::OperatorReply reply = Submit(command);
   if (reply.kind != bus::OperatorReply::Kind::kError) return absl::OkStatus();
   const std::string why = reply.text.substr(reply.text.find(' ') + 1);
   return reply.text.starts_with("TRYAGAIN") ? absl::UnavailableError(why) : absl::FailedPreconditionError(why);

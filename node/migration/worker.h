@@ -35,6 +35,7 @@ class MigrationWorker {
   enum class Replicas : uint8_t {
     kReachable,
     kElectable,  // also those that are suspected or have failed, since they may return
+    kInSync,     // only the members of a governed shard
   };
 
   // Node and board outlive this.
@@ -71,12 +72,14 @@ class MigrationWorker {
   void Rest() const;
   // Waits until all records logged so far have reached `safety`. The error names a lagging replica.
   absl::Status AwaitLogs(Safety safety, Replicas replicas = Replicas::kReachable,
-                         std::optional<int64_t> timeout_ms = {});
+                         std::optional<int64_t> timeout_ms = {}, std::optional<uint32_t> only_shard = {});
   // Runs SlotSweeper::Vacate on every loop that has a storage shard.
   absl::Status Vacate(const std::vector<bus::SlotRange>& slots);
   // Deletes the keys of these slots, skipping slots that are not hidden from clients.
   absl::Status Empty(const std::vector<bus::SlotRange>& slots);
 
+  // Waits for the reply of the bus.
+  bus::OperatorReply Submit(const bus::OperatorCommand& command);
   // Submits the command to the bus. A TRYAGAIN reply becomes Unavailable.
   absl::Status Tell(bus::TransferCommand command);
   // Returns nullopt if this primary has no such transfer.

@@ -62,6 +62,8 @@ inline constexpr Reason kReasons[] = {
      .at = kAtStart | kAtWatch | kAtJoin | kAtForcedJoin,
      .stops = [](Request& r) {
        if (!r.shard().holds.Holds(r.work)) return false;
+       if (r.shard().holds.IsOverdue(r.work))
+         return r.Refuse("TRYAGAIN A slot is waiting for the target of its migration", RefusalKind::kReroute);
        return r.at == kAtForcedJoin ? r.Refuse("TRYAGAIN keys that the script may use are being migrated") : r.Hold();
      }},
     // Under write-commit quorum, a read must be able to log the deletion of what it finds expired.

@@ -90,6 +90,7 @@ void HomeShards::Distribute() {
     host->shard()->expiration().set_deletes_omitted(routing().governs());
     host->shard()->migration().pinned_slots().set_hidden(routing().hidden());
     UpdateSealedSlots(*host);
+    if (topology() != nullptr) state.holds.FollowMoves(topology()->migrating, host->index, locks_->shards().count());
   }
   slot_journal_.Note(gate_, hosts_, locks_->shards().count(), frozen() || loop_->draining());
 }

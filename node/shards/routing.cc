@@ -99,6 +99,13 @@ bool Routing::PrimaryMigrates(uint16_t slot) const {
   return std::ranges::binary_search(topology_->primary_migrating, slot, {}, &bus::SlotMove::slot);
 }
 
+bool Routing::ServesAsking(uint16_t slot) const {
+  if (!governs_) return true;
+  using enum bus::SlotMove::Phase;
+  const auto import = std::ranges::find(topology_->importing, slot, &bus::SlotMove::slot);
+  return import->phase == kOpen || import->phase == kUngoverned;
+}
+
 std::string_view PreferredEndpoint(const bus::TopologyNode& node, const Config& config, bool ipv6) {
   if (config.cluster_preferred_endpoint_type == "hostname") {
     if (node.hostname().empty()) return "?";

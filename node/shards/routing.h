@@ -108,7 +108,7 @@ class Routing {
         return p.existing != 0 ? Verdict::kTryAgain : Verdict::kAsk;
       }
       case SlotState::kImporting:
-        if (caller.asking || (spec.flags & kFlagAsking)) {
+        if ((caller.asking && ServesAsking(slot)) || (spec.flags & kFlagAsking)) {
           const Presence p = presence();
           return p.other_database || (multiple_keys && p.missing != 0 && !p.one_key) ? Verdict::kTryAgain
                                                                                      : Verdict::kServe;
@@ -132,6 +132,8 @@ class Routing {
   void WriteUnshardedRefusal(Verdict verdict, ReplyWriter* reply) const;
   void ApplyTransfers();
   bool PrimaryMigrates(uint16_t slot) const;
+  // A governed shard takes no key of an importing slot from clients while its source may still create that key.
+  bool ServesAsking(uint16_t slot) const;
 
   bus::TopologyPtr topology_;
   std::shared_ptr<const storage::SlotSet> hidden_;

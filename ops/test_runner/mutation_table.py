@@ -101,10 +101,9 @@ _QUORUM = {
         "rule 10: the target discards", "bus/quorum/slot_changes.cc", "aborted || ended", "true"),
     "bump_epoch": Mutation(
         "rule 11: BUMPEPOCH", "bus/quorum_wiring/quorum_commands.cc",
-        "std::holds_alternative<BumpEpochCommand>(command)",
-        "false"),
+        "!census_->any_governed() && !group_->governed()", "true"),
     "key_migration": Mutation(
-        "rule 11: key-by-key", "bus/quorum_wiring/quorum_commands.cc", "c.kind == SetSlotKind::kStable", "true"),
+        "rule 11: key-by-key", "bus/quorum_wiring/key_move_commands.cc", "c == nullptr || !Concerns(*c)", "true"),
     "plain_takeover": Mutation(
         "rule 11: TAKEOVER", "bus/quorum_wiring/quorum_mode.cc", "!c.accept_data_loss", "false"),
     "same_generation": Mutation(

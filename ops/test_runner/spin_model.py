@@ -13,6 +13,7 @@ from toolchain import bazel
 
 MODELS = bazel.ROOT / "tests" / "model"
 QUORUM, ELECTIONS, READS = "model.pml", "elections.pml", "read_lease.pml"
+KEY_MIGRATION = "key_migration.pml"
 MEMORY_MIB = 3500
 STEP_SECONDS = 1800
 
@@ -35,6 +36,12 @@ def _without(bounds: str, rules: str) -> dict[str, Search]:
 def _lease(name: str, bounds: str, rules: str = "") -> dict[str, Search]:
     """One search of the election model, and the same without each of `rules`."""
     return {"lease-" + ("without-" + rule.lower() if rule else name): Search(bounds, rule, ELECTIONS)
+            for rule in ["", *rules.split()]}
+
+
+def _keys(bounds: str, rules: str) -> dict[str, Search]:
+    """The search of the key-by-key model, and the same without each of `rules`."""
+    return {"keys" + ("-without-" + rule.lower() if rule else ""): Search(bounds, rule, KEY_MIGRATION)
             for rule in ["", *rules.split()]}
 
 
@@ -70,6 +77,8 @@ SEARCHES = {
     "reads": Search("", model=READS),
     **{"reads-without-" + rule.lower(): Search("", rule, READS)
        for rule in "PROMISE CLOSED BUS RESTART OLD SENT ALL MARGIN FRESH JOIN LEAVE PLANNED HEIR".split()},
+    **_keys("FAULTS=2 ATTEMPTS=4", "PAIRED STORED DELETED DOUBT INHERIT SETTLED CLEANED NUMBER SOURCE TARGET "
+            "EMPTY EMPTIED RECALL CLOSED RETURNED LAND"),
     **_lease("restarts", "NODES=3 ELECTIONS=2 RESTARTS=2 FORCE", "LEASE PROMISE CONSENT HOLD"),
     **_lease("changes", "NODES=3 ELECTIONS=2 CHANGES=3", "RIVAL STALE COMMIT"),
     **_lease("spare", "NODES=4 ELECTIONS=2 CHANGES=1", "SINGLE JOIN"),
@@ -95,7 +104,7 @@ def _tool(folder: str, *words: str) -> str:
 def _search(search: Search) -> tuple[bool, str, str]:
     """Whether the outcome is the expected one, that outcome in words, and the steps that violate an assertion."""
     # Breadth first finds the shortest counterexample. That of NUMBER is too deep for it.
-    shortest = search.model != ELECTIONS and search.removed not in ("", "NUMBER")
+    shortest = search.model != ELECTIONS and search.removed != "" and search != SEARCHES["without-number"]
     with tempfile.TemporaryDirectory(prefix="skein-model-") as folder:
         shutil.copy(MODELS / search.model, folder)
         _tool(folder, "spin", "-a", *search.macros, search.model)

@@ -123,12 +123,12 @@ class QuorumRun {
     if (const int n = PickReplica(); n >= 0) world_.Command(n, bus::FailoverCommand{kind});
   }
 
-  // The node asserts that it refuses these commands (rule 11).
+  // The node asserts that these commands do not bypass the voters (rule 11).
   void TrySideDoors() {
     const int n = Pick([](const bus::Topology& t) { return t.quorum.leading && t.me().slot_count != 0; });
     if (n < 0) return;
     world_.Command(n, bus::BumpEpochCommand{});
-    world_.Command(n, bus::SetSlotCommand{0, bus::SetSlotKind::kMigrating, world_.id(0), 0});
+    world_.Command(n, bus::SetSlotCommand{0, bus::SetSlotKind::kNode, world_.id(n), 0});
     world_.Command(n, bus::FailoverCommand{bus::FailoverKind::kTakeover});
   }
 

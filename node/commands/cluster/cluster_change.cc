@@ -88,6 +88,37 @@ void AskWithFunctionsOf(Call& call, const std::string& peer_id, const bus::SetSl
   call.node->migrations()->CopyFunctions(peer_id, AskAfterwards(call, command));
 }
 
+// For NODE, an empty slot is kept empty until the engine has answered.
+void AskWithKeysInSlot(Call& call, bus::SetSlotCommand command) {
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
+  call.loop->CountToGiveAway(command.slot, [command, owed, node = call.node](uint64_t keys, auto hold) mutable {
+    command.keys_in_slot = keys;
+    if (command.kind != bus::SetSlotKind::kNode) hold = nullptr;
+    Ask(*node, command, std::move(*owed), std::move(hold));
+  });
+}
+
+// MIGRATE sends SETSLOT SYNC after the keys.
+void SyncSlot(Call& call, uint16_t slot) {
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
+  call.node->migrations()->SyncSlot(slot, [owed](const absl::Status& status) {
+    owed->Complete([status](ReplyWriter& reply) {
+      status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
+    });
+  });
+}
+
+void AssignGovernedSlot(Call& call, const bus::SetSlotCommand& command) {
+  const bus::TopologyPtr topology = call.node->topology();
+  const bool takes = command.id == topology->me().id();
+  if (FindMove(takes ? topology->importing : topology->migrating, command.slot) == nullptr)
+    return AskEngine(call, command);
+  auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
+  call.node->migrations()->AssignSlot(command, [owed](bus::OperatorReply answer) {
+    owed->Complete([answer = std::move(answer)](ReplyWriter& reply) { WriteOperatorReply(reply, answer); });
+  });
+}
+
 // Whom SETSLOT NODE takes the slot from without an IMPORTING before; null: nobody.
 const bus::TopologyNode* UnaskedGiver(const bus::Topology& topology, const bus::SetSlotCommand& command) {
   const bus::NodeIndex owner = topology.owner[command.slot];
@@ -282,7 +313,11 @@ void ClusterSetSlot(Call& call) {
     command.timeout_ms = ms;
     words -= 2;
   }
-  if (words == 4 && IsWord(call.argv[3], "STABLE")) return AskEngine(call, command);
+  const bool governed = call.loop->topology()->quorum.governed;
+  if (words == 4 && IsWord(call.argv[3], "STABLE")) {
+    return governed ? AskWithKeysInSlot(call, command) : AskEngine(call, command);
+  }
+  if (words == 4 && governed && IsWord(call.argv[3], "SYNC")) return SyncSlot(call, *slot);
   if (words == 5) {
     command.id = call.argv[4];
     const std::optional<uint32_t> whole = WholeDatabaseIn(*call.loop->topology(), *slot);
@@ -302,18 +337,15 @@ void ClusterSetSlot(Call& call) {
     }
     if (IsWord(call.argv[3], "NODE")) {
       command.kind = bus::SetSlotKind::kNode;
+      const bus::Topology& topology = *call.loop->topology();
+      if (governed) return AssignGovernedSlot(call, command);
       if (const auto* giver = UnaskedGiver(*call.loop->topology(), command))
         return AskWithFunctionsOf(call, giver->id(), command);
       // Tools that know only database 0 would leave the other keys behind, where they are deleted later.
-      const bus::Topology& topology = *call.loop->topology();
       const auto import = std::ranges::find(topology.importing, *slot, &bus::SlotMove::slot);
       if (command.id == topology.me().id() && import != topology.importing.end() && !topology.Owns(*slot))
         return call.node->migrations()->CheckOtherDatabases(import->peer_id, *slot, AskAfterwards(call, command));
-      auto owed = std::make_shared<DeferredReply>(call.loop->Defer(call));
-      return call.loop->CountToGiveAway(*slot, [command, owed, node = call.node](uint64_t keys, auto hold) mutable {
-        command.keys_in_slot = keys;
-        Ask(*node, command, std::move(*owed), std::move(hold));
-      });
+      return AskWithKeysInSlot(call, command);
     }
   }
   call.reply->Error("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <string>
 
 #include "absl/strings/escaping.h"
@@ -43,7 +44,10 @@ constexpr uint64_t kLeastRestored = uint64_t{512} << 20;
 struct Options {
   bool replace = false, absolute = false;
   int64_t idle_seconds = -1, frequency = -1;  // -1: not given
+  std::optional<MigrateAttempt> attempt;
 };
+
+bool IsAsking(const Call& call) { return (call.spec->flags & kFlagAsking) != 0; }
 
 // Reads the options from argv[4] on. False: the error has been written.
 bool ParseOptions(Call& call, Options* o) {
@@ -55,6 +59,9 @@ bool ParseOptions(Call& call, Options* o) {
       o->replace = true;
     } else if (IsWord(word, "absttl")) {
       o->absolute = true;
+    } else if (i + 2 < call.argv.size() && IsAsking(call) && IsWord(word, "attempt") &&
+               (o->attempt = MigrateAttempt::Parse(call.argv[i + 1], call.argv[i + 2])).has_value()) {
+      i += 2;
     } else if (more && o->frequency < 0 && IsWord(word, "idletime")) {
       number = &o->idle_seconds;
     } else if (more && o->idle_seconds < 0 && IsWord(word, "freq")) {
@@ -149,6 +156,18 @@ bool HasRoomToImport(Call& call, const Key& key, const RdbItem& item) {
   return room.ok();
 }
 
+// The source of a migration may have given this request up. False: an error has been written.
+bool IsCurrentAttempt(Call& call, const Key& key, const Options& o) {
+  const bool clustered = IsAsking(call) && call.loop != nullptr && call.loop->topology() != nullptr;
+  if (!clustered && !o.attempt.has_value()) return true;
+  const absl::Status admitted = clustered
+                                    ? call.node->migrations()->attempts().Admit(
+                                          *call.node->topology(), storage::SlotIn(call.caller.db, key.slot), o.attempt)
+                                    : absl::FailedPreconditionError("this node does not import the slot");
+  if (!admitted.ok()) call.reply->Error("ERR " + std::string(admitted.message()));
+  return admitted.ok();
+}
+
 // Decompressing a payload must not exhaust the address space.
 uint64_t LongestDecodedString(std::string_view payload) {
   constexpr size_t kBestLzfRatio = 88;
@@ -163,6 +182,7 @@ void RunRestore(Call& call) {
   if (!ParseOptions(call, &o)) return;
   const Key key = call.key(1);
   const uint32_t db = call.caller.db;
+  if (!IsCurrentAttempt(call, key, o)) return;
   if (!o.replace && FindToWrite(call, key) != nullptr) {
     return call.reply->Error("BUSYKEY Target key name already exists.");
   }

@@ -80,14 +80,14 @@ def test_one_node_without_the_setting_does_not_end_the_promise(make_node: MakeNo
 def test_only_configurations_move_slots(make_node: MakeNode) -> None:
     first, second, spare = nodes = form(make_node, 2, 0, 1)
     for node, command, said in (
-            (spare, "CLUSTER BUMPEPOCH", "not allowed"),
-            (first, "CLUSTER SETSLOT 0 MIGRATING " + second.node_id(), "MIGRATESLOTS"),
-            (second, "CLUSTER SETSLOT 0 IMPORTING " + first.node_id(), "MIGRATESLOTS"),
+            (first, "CLUSTER SETSLOT 0 NODE " + second.node_id(), "MIGRATESLOTS"),
+            (second, "CLUSTER SETSLOT 0 NODE " + second.node_id(), "MIGRATESLOTS"),
             (spare, "CLUSTER SETSLOT 0 NODE " + spare.node_id(), "MIGRATESLOTS"),
-            (second, "CLUSTER DELSLOTS 0", "only its owner"),
+            (second, "CLUSTER DELSLOTS 0 1", "only its owner"),
             (first, "CONFIG SET appendonly no", "appendonly yes")):
         with pytest.raises(resp.Error, match=said):
             node.call(*command.split())
+    assert all(node.call("CLUSTER", "BUMPEPOCH").startswith(b"STILL ") for node in nodes)
     first.call("CLUSTER", "DELSLOTS", 0)
     await_that(lambda: second.call("CLUSTER", "ADDSLOTS", 0))
     for node in (first, second):
@@ -102,7 +102,7 @@ def test_only_the_owner_can_reassign_a_slot_in_a_transaction(make_node: MakeNode
     commands = [("MULTI",), ("CLUSTER", "DELSLOTS", 0), ("CLUSTER", "ADDSLOTS", 0), ("EXEC",)]
     with other.client() as client:
         deleted, added = client.pipeline(commands)[-1]
-    assert "only its owner" in str(deleted) and isinstance(added, resp.Error)
+    assert deleted == b"OK" and "already busy" in str(added)
     with owner.client() as client:
         assert client.pipeline(commands)[-1] == [b"OK", b"OK"]
     for node in (owner, other):
@@ -122,7 +122,7 @@ def test_slots_of_a_forgotten_primary_stay_with_its_shard(make_node: MakeNode) -
         node.freeze()
     await_that(lambda: other.call(*forget))
     for command in ("CLUSTER ADDSLOTS 0", "CLUSTER SETSLOT 0 NODE " + other.node_id()):
-        with pytest.raises(resp.Error, match="belong to the shard of|does not allow"):
+        with pytest.raises(resp.Error, match="belong to the shard of|not being migrated"):
             other.call(*command.split())
     primary.kill()
     replica.kill()
