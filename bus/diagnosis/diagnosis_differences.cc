@@ -165,6 +165,10 @@ void CheckSharedState(const Cluster& cluster, Findings* out) {
     } else if (problem.starts_with("cannot apply ")) {
       out->back().fix =
           "Remove the cause on that node and repeat the change, or choose a value that every node accepts.";
+    } else if (problem.starts_with("this node's configuration ")) {
+      out->back().fix =
+          "To put it into force, make the same change with ACL SETUSER, ACL DELUSER or skein-admin config set. To keep "
+          "what the cluster has, run CONFIG REWRITE on that node, or ACL SAVE if it has an aclfile.";
     }
   }
 }

@@ -113,6 +113,11 @@ bool CatalogService::AcceptsMember(const bus::Topology* topology, std::string_vi
   return IsMemberPassword(*parts_.node->config(), parts_.secrets(topology, MemberIdIn(password)).get(), password);
 }
 
+std::string CatalogService::error() const {
+  std::string error = applier_.error();
+  return error.empty() ? baseline_.conflict() : error;
+}
+
 CatalogReport CatalogService::report() const {
   const storage::MutexLock lock(&mutex_);
   return report_;

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "node/catalog/acl_file_baseline.h"
 #include "node/catalog/applier.h"
+#include "node/catalog/config_baseline.h"
 #include "node/catalog/edits.h"
 #include "storage/base/mutex.h"
 #include "storage/base/thread.h"
@@ -76,7 +76,10 @@ class CatalogService {
   bool MayForward() const { return may_forward_.load(std::memory_order_acquire); }
   CatalogReport report() const;
   const CatalogApplier& applier() const { return applier_; }
-  AclFileBaseline& acl_file_baseline() { return baseline_; }
+  // Names an entry that this node, or a change of its configuration that the cluster, has not applied. Returns an empty
+  // string if there is none.
+  std::string error() const;
+  ConfigBaseline& baseline() { return baseline_; }
   LibraryEditor& library_editor() { return library_editor_; }
   StandbyState& standby() { return applier_.standby(); }
 
@@ -94,7 +97,7 @@ class CatalogService {
   const CatalogParts parts_;
   CatalogApplier applier_{&parts_};
   LibraryEditor library_editor_;
-  AclFileBaseline baseline_;
+  ConfigBaseline baseline_{parts_.node};
   std::unique_ptr<CatalogRunner> runner_;  // owned by the catalog thread after Start
   storage::Thread thread_;
   std::atomic<bool> may_forward_{false};

@@ -135,7 +135,7 @@ CatalogEdit DeleteUsersEdit(std::vector<std::string> names, std::shared_ptr<int6
 }
 
 CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config,
-                          std::optional<AclFileBaseline::Digests> baseline) {
+                          std::optional<ConfigBaseline::Digests> baseline) {
   std::map<std::string, std::string> file;
   for (const auto& [name, rules] : users) {
     if (!IsLocalEntry(*config, kUserPrefix, name)) file.emplace(name, rules.Describe());
@@ -145,7 +145,7 @@ CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config,
     CatalogEntries changes;
     const CatalogEntries loaded = WithPrefix(entries, kAclFilePrefix);
     const auto removed = [&](const std::string& name) {
-      return !file.contains(name) && (!baseline.has_value() || baseline->contains(name));
+      return name != kDefaultUser && !file.contains(name) && (!baseline.has_value() || baseline->contains(name));
     };
     for (const auto& [name, value] : WithPrefix(entries, kUserPrefix)) {
       if (removed(name) && !IsLocalEntry(*config, kUserPrefix, name)) changes[Cat(kUserPrefix, name)] = nullptr;
@@ -154,7 +154,7 @@ CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config,
       if (removed(name)) changes[Cat(kAclFilePrefix, name)] = nullptr;
     }
     for (const auto& [name, rules] : file) {
-      std::string digest = AclFileBaseline::DigestOf(rules);
+      std::string digest = BaselineDigest(rules);
       if (baseline.has_value()) {
         const auto own = baseline->find(name);
         const auto last = loaded.find(name);

@@ -13,7 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "node/acl/user_definitions.h"
-#include "node/catalog/acl_file_baseline.h"
+#include "node/catalog/config_baseline.h"
 #include "node/catalog/entries.h"
 #include "node/config/change.h"
 #include "node/scripting/function_cache.h"
@@ -34,9 +34,9 @@ CatalogEdit AuthorizedEdit(CatalogEdit edit, const AccessControl* acl, const Cli
 CatalogEdit SetUserEdit(std::string name, std::vector<std::string> rules, AclEnvironment env);
 CatalogEdit DeleteUsersEdit(std::vector<std::string> names, std::shared_ptr<int64_t> deleted);
 // Replaces all users with those of an ACL file. With a `baseline`, applies only what has changed in the file since
-// then, unless another node has applied the same change.
+// then, unless another node has applied the same change. The default user stays as it is if `users` lacks it.
 CatalogEdit LoadUsersEdit(const UserDefinitions& users, ConfigPtr config,
-                          std::optional<AclFileBaseline::Digests> baseline);
+                          std::optional<ConfigBaseline::Digests> baseline);
 
 // Setting requirepass changes the password of the default user. The values are validated against `config`.
 CatalogEdit SetSettingsEdit(ConfigPairs pairs, ConfigPtr config, AclEnvironment env);

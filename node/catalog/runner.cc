@@ -6,6 +6,7 @@
 
 #include "glog/logging.h"
 #include "node/acl/access_control.h"
+#include "node/catalog/deleted_users.h"
 #include "node/config/text.h"
 #include "node/util/clock.h"
 
@@ -19,6 +20,7 @@ using bus::catalog::Stage;
 constexpr int64_t kIdleWakeMs = 3'600'000;
 // After this, a wait is worth reporting.
 constexpr int64_t kPatienceMs = 3000;
+constexpr int64_t kProposeAgainMs = 500;
 constexpr char kNoClusterId[] = "the cluster has not formed yet";
 
 std::string_view StageName(Stage stage) {
@@ -34,7 +36,7 @@ bool HasLeft(const bus::Topology* before, const bus::Topology& now) {
 
 }  // namespace
 
-CatalogRunner::CatalogRunner(const CatalogParts* parts, CatalogApplier* applier, AclFileBaseline* baseline,
+CatalogRunner::CatalogRunner(const CatalogParts* parts, CatalogApplier* applier, ConfigBaseline* baseline,
                              std::function<void(const CatalogReport&)> publish)
     : parts_(*parts),
       applier_(applier),
@@ -47,6 +49,7 @@ absl::Status CatalogRunner::Open(uint64_t noted_round) {
   if (!parts_.node->config()->cluster_shared_state) {
     if (const auto saved = file_.Load(); saved.ok() && StandbyRole::In(saved->state.entries).gate().read_only())
       return absl::FailedPreconditionError(Cat("'cluster-shared-state no': ", kStandbyNeedsSharedState));
+    baseline_->Open(nullptr);
     // Only the bus can clear the round in nodes.conf, and it starts after the data has been loaded.
     if (noted_round != 0) file_.MarkOff();
     // Users may change while sharing is off, and an old catalog would then undo that.
@@ -55,7 +58,9 @@ absl::Status CatalogRunner::Open(uint64_t noted_round) {
   absl::StatusOr<bus::catalog::Saved> saved = file_.Load(noted_round);
   if (!saved.ok()) return saved.status();
   loaded_ = *std::move(saved);
-  if (loaded_.state.empty() && noted_round != 0 && !file_.IsMarkedOff()) {
+  const bool lost = loaded_.state.empty() && noted_round != 0 && !file_.IsMarkedOff();
+  baseline_->Open(lost || !loaded_.state.empty() ? &loaded_.state.entries : nullptr);
+  if (lost) {
     LOG(WARNING) << "shared state: this node has lost " << CatalogPath(*parts_.node->config())
                  << ". It accepts no logins until it has received the users from another node";
     applier_->LockUsers();
@@ -63,12 +68,20 @@ absl::Status CatalogRunner::Open(uint64_t noted_round) {
     publish_(report_);
   }
   if (loaded_.state.empty()) return absl::OkStatus();
-  applier_->RestoreUsers(loaded_.state.entries);
+  provisional_ = baseline_->Proposal(loaded_.state.entries);
+  applier_->RestoreUsers(EntriesAtStart());
   Describe(loaded_.state);
   return absl::OkStatus();
 }
 
-void CatalogRunner::RestoreSettings() { applier_->RestoreSettings(loaded_.state.entries); }
+void CatalogRunner::RestoreSettings() { applier_->RestoreSettings(EntriesAtStart()); }
+
+CatalogEntries CatalogRunner::EntriesAtStart() const {
+  CatalogEntries entries = provisional_;
+  entries.insert(loaded_.state.entries.begin(), loaded_.state.entries.end());
+  std::erase_if(entries, [](const auto& entry) { return entry.second == nullptr; });
+  return entries;
+}
 
 void CatalogRunner::Follow() {
   const bus::TopologyPtr topology = parts_.node->topology();
@@ -122,6 +135,9 @@ void CatalogRunner::Discard(const std::string& why) {
   protocol_.reset();
   loaded_ = {};
   applier_->Forget();
+  baseline_->Forget();
+  provisional_.clear();
+  proposal_decided_ = false;
   report_ = {};
   NoteRound(0);
   const absl::Status status = file_.SetAside(why);
@@ -151,7 +167,40 @@ void CatalogRunner::Submit(CatalogRequest request) {
     waiting_clients_.erase(waiting);
     reply(status);
   };
-  protocol_->Submit({request.fingerprint, std::move(request.edit), done});
+  const auto edit = [edit = std::move(request.edit)](const CatalogEntries& entries, bool repeated) {
+    absl::StatusOr<CatalogEntries> changes = edit(entries, repeated);
+    if (changes.ok()) DeletedUsers::Record(entries, &*changes);
+    return changes;
+  };
+  protocol_->Submit({request.fingerprint, edit, done});
+}
+
+// Even changes that seem to need nothing take a round, because this node's version may be outdated.
+void CatalogRunner::ProposeOwnChanges() {
+  if (NowMs() < next_proposal_ms_ || !baseline_->HasProposal()) return;
+  if (protocol_->stage() != Stage::kActive || !protocol_->WaitingFor().empty()) return;
+  next_proposal_ms_ = INT64_MAX;
+  const auto done = [this](const absl::Status& status) {
+    next_proposal_ms_ = NowMs() + kProposeAgainMs;
+    proposal_decided_ = !absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status);
+  };
+  Submit({.edit = [this](const CatalogEntries& entries, bool) { return baseline_->Proposal(entries); }, .done = done});
+}
+
+void CatalogRunner::FinishOwnChanges() {
+  const CatalogEntries& entries = protocol_->saved().state.entries;
+  CatalogEntries undone;
+  std::vector<std::string> keys;
+  for (const auto& [key, value] : bus::catalog::WithoutUnchanged(std::exchange(provisional_, {}), entries)) {
+    const auto entry = entries.find(key);
+    undone[key] = entry == entries.end() ? nullptr : entry->second;
+    keys.push_back(key);
+  }
+  if (!undone.empty()) {
+    applier_->Apply(entries, undone, /*first=*/false, WaitingClients());
+    OnLate(keys);
+  }
+  baseline_->OnDecided(entries);
 }
 
 void CatalogRunner::OfferIndexes() {
@@ -173,7 +222,9 @@ int64_t CatalogRunner::Tick() {
   }
   if (protocol_.has_value()) {
     OfferIndexes();
+    ProposeOwnChanges();
     protocol_->Tick();
+    if (std::exchange(proposal_decided_, false)) FinishOwnChanges();
     applier_->PollLibraries(/*wait_ms=*/0);
   }
   if (topology_ != nullptr) Report();
@@ -246,7 +297,7 @@ absl::Status CatalogRunner::Save(const bus::catalog::Saved& saved, const proto::
 
 void CatalogRunner::Apply(const bus::catalog::State& state, const bus::catalog::Changes& changes, bool first) {
   LOG_IF(INFO, first) << "shared state: this node now has the users, settings and functions of the cluster";
-  if (first) baseline_->RecordFile(*parts_.node->config(), parts_.node->acl()->environment());
+  baseline_->OnVersion(state.entries, first);
   applier_->Apply(state.entries, changes, first, WaitingClients());
   Describe(state);
 }
@@ -273,7 +324,7 @@ bus::catalog::Entries CatalogRunner::OwnEntries() {
   for (const UserPtr& user : parts_.node->acl()->All()) {
     if (IsLocalEntry(*config, kUserPrefix, user->name())) continue;
     std::string rules = user->rules().Describe();
-    if (!config->aclfile.empty()) PutEntry(kAclFilePrefix, user->name(), AclFileBaseline::DigestOf(rules), &entries);
+    if (!config->aclfile.empty()) PutEntry(kAclFilePrefix, user->name(), BaselineDigest(rules), &entries);
     PutEntry(kUserPrefix, user->name(), std::move(rules), &entries);
   }
   for (const auto& [name, source] : parts_.libraries->Get()) entries[Cat(kLibraryPrefix, name)] = source;

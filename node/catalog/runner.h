@@ -21,7 +21,7 @@ namespace skein::node {
 class CatalogRunner final : private bus::catalog::Host {
  public:
   // `parts`, `applier` and `baseline` must outlive this.
-  CatalogRunner(const CatalogParts* parts, CatalogApplier* applier, AclFileBaseline* baseline,
+  CatalogRunner(const CatalogParts* parts, CatalogApplier* applier, ConfigBaseline* baseline,
                 std::function<void(const CatalogReport&)> publish);
 
   // See CatalogService.
@@ -49,6 +49,10 @@ class CatalogRunner final : private bus::catalog::Host {
   void Begin(const bus::Topology& topology);
   void Discard(const std::string& why);
   void OfferIndexes();
+  // The saved entries, with the changes of this node's configuration.
+  CatalogEntries EntriesAtStart() const;
+  void ProposeOwnChanges();
+  void FinishOwnChanges();
   // Records in nodes.conf what the catalog's file must contain at the next start.
   void NoteRound(uint64_t round);
   std::vector<uint64_t> WaitingClients() const { return {waiting_clients_.begin(), waiting_clients_.end()}; }
@@ -57,7 +61,7 @@ class CatalogRunner final : private bus::catalog::Host {
 
   const CatalogParts& parts_;
   CatalogApplier* const applier_;
-  AclFileBaseline* const baseline_;
+  ConfigBaseline* const baseline_;
   const std::function<void(const CatalogReport&)> publish_;
   CatalogFile file_;
   bus::catalog::Saved loaded_;  // until the protocol takes it
@@ -73,6 +77,10 @@ class CatalogRunner final : private bus::catalog::Host {
   bool informed_ = false;
   int64_t waiting_since_ms_ = 0;
   int64_t next_offer_ms_ = 0;  // INT64_MAX while an offer of indexes is pending
+  // The changes of this node's configuration. They are in force here until the cluster has decided on them.
+  CatalogEntries provisional_;
+  int64_t next_proposal_ms_ = 0;  // INT64_MAX while they are being proposed
+  bool proposal_decided_ = false;
 };
 
 }  // namespace skein::node

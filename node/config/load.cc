@@ -101,7 +101,29 @@ absl::Status Load(std::string_view text, const std::string& name, int depth, Loa
   return absl::OkStatus();
 }
 
+absl::Status LoadAfterFile(ConfigSource source, Loading* loading) {
+  if (absl::Status status = Load(source.standard_input, "standard input", 0, loading); !status.ok()) return status;
+  for (const std::vector<std::string>& words : source.command_line) {
+    if (absl::Status status = Apply(words, "command line", 0, loading); !status.ok()) return status;
+  }
+  source.given = loading->given;
+  loading->config->source = std::make_shared<const ConfigSource>(std::move(source));
+  return absl::OkStatus();
+}
+
 }  // namespace
+
+absl::StatusOr<Config> ReadConfigAgain(const Config& running) {
+  if (running.source == nullptr) return running;
+  Config config;
+  Loading loading{&config};
+  if (!running.config_file.empty()) {
+    if (absl::Status status = LoadFile(running.config_file, "command line", 0, &loading); !status.ok()) return status;
+  }
+  if (absl::Status status = LoadAfterFile(*running.source, &loading); !status.ok()) return status;
+  config.dir = config.home = running.home;
+  return config;
+}
 
 absl::Status LoadText(std::string_view text, const std::string& name, Config* config) {
   Loading loading{config};
@@ -136,14 +158,13 @@ absl::StatusOr<Config> LoadConfig(int argc, const char* const* argv, LoadMode* m
     char path[PATH_MAX];
     if (realpath(line.file.c_str(), path) != nullptr) config.config_file = path;
   }
+  ConfigSource source{"", line.directives, {}};
   if (line.standard_input) {
     const absl::StatusOr<std::string> text = storage::ReadText(std::cin, "standard input", kMaxTextFileBytes);
     if (!text.ok()) return text.status();
-    if (absl::Status status = Load(*text, "standard input", 0, &loading); !status.ok()) return status;
+    source.standard_input = *text;
   }
-  for (const std::vector<std::string>& words : line.directives) {
-    if (absl::Status status = Apply(words, "command line", 0, &loading); !status.ok()) return status;
-  }
+  if (absl::Status status = LoadAfterFile(std::move(source), &loading); !status.ok()) return status;
   ApplyTlsOnlyDefaults(config, loading.given, &config);
   ApplyAofDefaults(loading.given, &config);
   if (absl::Status status = FinishLoading(&config, warnings); !status.ok()) return status;

@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "node/config/config.h"
+#include "node/config/tls_only.h"
 
 namespace skein::node {
 
@@ -29,6 +30,17 @@ enum class LoadMode : uint8_t {
 // as such once there is a log.
 absl::StatusOr<Config> LoadConfig(int argc, const char* const* argv, LoadMode* mode,
                                   std::vector<std::string>* warnings = nullptr);
+
+// What LoadConfig has read in addition to the configuration file.
+struct ConfigSource {
+  std::string standard_input;
+  std::vector<std::vector<std::string>> command_line;  // one entry for each directive
+  DirectiveSet given;                                  // the directives that were named, also in files
+};
+
+// Reads the directives that a restart with the same arguments would find now. It derives no defaults and checks no
+// combinations. Any thread.
+absl::StatusOr<Config> ReadConfigAgain(const Config& running);
 
 // Reads directives from text, as of a file called `name` (for messages), on top of *config. Follows include. What
 // cannot be had here stands in config->refusals until a later word takes it back.

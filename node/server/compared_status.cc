@@ -79,7 +79,7 @@ void AddComparedStatus(const AccessControl& acl, const LibrarySources& libraries
 void AddSharedStateStatus(const CatalogService& catalog, proto::NodeStatus* status) {
   const CatalogReport report = catalog.report();
   status->mutable_shared_state()->set_active(report.active);
-  status->mutable_shared_state()->set_problem(report.waits_long ? report.waiting_for : catalog.applier().error());
+  status->mutable_shared_state()->set_problem(report.waits_long ? report.waiting_for : catalog.error());
 }
 
 }  // namespace skein::node

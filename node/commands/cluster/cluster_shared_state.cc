@@ -57,7 +57,7 @@ void SharedStateStatus(Call& call) {
   line("settings", Join(report.settings, ","));
   line("voters", report.voters);
   line("waiting_for", report.waiting_for);
-  line("last_error", call.node->catalog()->applier().error());
+  line("last_error", call.node->catalog()->error());
   call.reply->Verbatim("txt", text);
 }
 

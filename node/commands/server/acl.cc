@@ -108,9 +108,7 @@ void AclLoad(Call& call) { LoadAclFile(call, /*merge=*/false); }
 void AclSave(Call& call) {
   if (!HasAclFile(call) || !MaySaveUsers(call)) return;
   const absl::Status status = call.node->acl()->Save(AclFilePath(*call.config));
-  if (status.ok() && SharesState(call)) {
-    call.node->catalog()->acl_file_baseline().RecordFile(*call.config, call.node->acl()->environment());
-  }
+  if (status.ok() && call.node->catalog() != nullptr) call.node->catalog()->baseline().OnSaved();
   if (status.ok()) return call.reply->Ok();
   call.reply->Error(Cat("ERR There was an error trying to save the ACLs: ", std::string(status.message())));
 }
@@ -358,20 +356,26 @@ void LoadAclFile(Call& call, bool merge) {
             ". WARNING: ACL errors detected, no change to the previously active ACL rules was performed"));
   };
   if (SharesState(call)) {
-    const absl::StatusOr<UserDefinitions> users = ReadUserDefinitions(*call.config, call.node->acl()->environment());
+    bool has_default = false;
+    absl::StatusOr<UserDefinitions> users =
+        ReadUserDefinitions(*call.config, call.node->acl()->environment(), &has_default);
     if (!users.ok()) return refuse(users.status());
-    AclFileBaseline* const baseline = &call.node->catalog()->acl_file_baseline();
-    const ConfigPtr config = call.node->config();
-    const auto finish = [baseline, config, loaded = *users](ReplyWriter& reply) {
-      baseline->Record(*config, loaded);
+    // This node's requirepass may be outdated or empty, because the cluster's password can be set on any node.
+    if (!has_default) users->erase(std::string(kDefaultUser));
+    ConfigBaseline* const baseline = &call.node->catalog()->baseline();
+    const auto finish = [baseline, loaded = *users](ReplyWriter& reply) {
+      baseline->OnLoaded(loaded);
       reply.Ok();
     };
     return ChangeSharedState(
-        call, LoadUsersEdit(*users, config, merge ? std::optional(baseline->Read(*config)) : std::nullopt), finish,
-        NoteUsers(call, ChangeScope::kCluster, "loaded the ACL file"));
+        call, LoadUsersEdit(*users, call.node->config(), merge ? std::optional(baseline->digests()) : std::nullopt),
+        finish, NoteUsers(call, ChangeScope::kCluster, "loaded the ACL file"));
   }
   const ReplicaLockoutCheck lockout(call.node);
   if (const absl::Status status = call.node->acl()->Load(*call.config); !status.ok()) return refuse(status);
+  if (call.config->cluster_enabled && call.node->catalog() != nullptr) {
+    call.node->catalog()->baseline().OnLoaded(UsersInForce(*call.node->acl()));
+  }
   NoteUsers(call, ChangeScope::kNode, "loaded the ACL file")();
   FinishChange(call, lockout, &ReplyWriter::Ok);
 }

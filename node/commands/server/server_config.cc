@@ -126,6 +126,7 @@ void ConfigRewriteCommand(Call& call) {
         "updated: " +
         std::string(saved.message()));
   }
+  if (call.node->catalog() != nullptr) call.node->catalog()->baseline().OnSaved();
   call.reply->Ok();
 }
 
