@@ -193,6 +193,16 @@ bool Protocol::Forgotten() const {
   return 2 * forgot > owners;
 }
 
+bool Protocol::ClusterDeclines() const {
+  if (!acceptor_.state().empty() || CountHolders() != 0) return false;
+  bool off = false;
+  for (const auto& [id, peer] : peers_.all()) {
+    if (!peer.heard && !peer.failing) return false;
+    off = off || peer.off();
+  }
+  return off;
+}
+
 std::string Protocol::Decline(std::string_view bytes) {
   proto::CatalogMessage message, answer;
   if (!Parse(bytes, &message) || !message.wants_status()) return "";

@@ -53,21 +53,32 @@ std::string DifferingUsers(const Cluster& cluster, const NodesByDigest& groups) 
   return names.empty() ? "" : absl::StrCat(" (", absl::StrJoin(names, ", "), ")");
 }
 
+// Nodes may differ deliberately, so an existing cluster never begins to share by itself.
+const char* SuggestSharing(const Cluster& cluster) {
+  const auto shares = [&](NodeIndex node) { return cluster.account(node)->has_shared_state(); };
+  if (std::ranges::any_of(Comparable(cluster, cluster.members()), shares)) return "";
+  return " To keep them equal from then on, run skein-admin config HOST:PORT set cluster-shared-state yes --save, "
+         "which "
+         "needs cluster-secret or tls-cluster.";
+}
+
 void CheckUsers(const Cluster& cluster, Findings* out) {
   NodesByDigest groups;
   for (const NodeIndex node : Comparable(cluster, cluster.members())) {
     groups[cluster.account(node)->access().users()].push_back(node);
   }
   if (groups.size() < 2) return;
-  out->push_back({kRisk,
-                  "unequal-users",
-                  absl::StrCat("Users differ", DifferingUsers(cluster, groups),
-                               ", so a failover or migration can lock clients out or undo a revocation. There are ",
-                               Variants(cluster, groups)),
-                  "Compare them with skein-admin acl HOST:PORT diff, and correct them with its actions setuser and "
-                  "deluser.",
-                  {},
-                  "The clients of a user that you delete are disconnected."});
+  out->push_back(
+      {kRisk,
+       "unequal-users",
+       absl::StrCat("Users differ", DifferingUsers(cluster, groups),
+                    ", so a failover or migration can lock clients out or undo a revocation. There are ",
+                    Variants(cluster, groups)),
+       absl::StrCat("Compare them with skein-admin acl HOST:PORT diff, and correct them with its actions setuser and "
+                    "deluser.",
+                    SuggestSharing(cluster)),
+       {},
+       "The clients of a user that you delete are disconnected."});
 }
 
 void CheckWeakerAccess(const Cluster& cluster, Findings* out) {
@@ -103,13 +114,16 @@ void CheckLibraries(const Cluster& cluster, Findings* out) {
     groups[cluster.account(node)->libraries()].push_back(node);
   }
   if (groups.size() < 2) return;
-  out->push_back({kRisk,
-                  "unequal-libraries",
-                  "Function libraries differ, so FCALL depends on the slot. There are " + Variants(cluster, groups),
-                  "Compare the replies to FUNCTION LIST WITHCODE, and send FUNCTION LOAD REPLACE or FUNCTION DELETE to "
-                  "every primary.",
-                  {},
-                  "The code that you replace or delete."});
+  out->push_back(
+      {kRisk,
+       "unequal-libraries",
+       "Function libraries differ, so FCALL depends on the slot. There are " + Variants(cluster, groups),
+       absl::StrCat(
+           "Compare the replies to FUNCTION LIST WITHCODE, and send FUNCTION LOAD REPLACE or FUNCTION DELETE to "
+           "every primary.",
+           SuggestSharing(cluster)),
+       {},
+       "The code that you replace or delete."});
 }
 
 std::string Printable(const std::string& value) {
@@ -156,7 +170,8 @@ void CheckSharedState(const Cluster& cluster, Findings* out) {
         {kRisk, "shared-state",
          absl::StrCat("Users, settings and functions are not fully shared on ", cluster.Names(nodes), ": ", problem),
          "Sharing starts when every node is up and has cluster-shared-state yes, the same users and the same "
-         "libraries. After that, a change needs a majority of the nodes. See docs/shared-state.md."});
+         "libraries. After that, a change needs a majority of the nodes. If the nodes are meant to differ, set "
+         "cluster-shared-state no on all of them. See docs/shared-state.md."});
     // Nodes report only a text. The two about members that do not answer both advise forgetting them.
     if (problem.find("gone for good") != std::string::npos) out->back().caused_by = cluster.Lost(cluster.members());
     if (problem.starts_with("this node cannot save it")) {

@@ -38,6 +38,8 @@ struct CatalogParts {
   std::function<void(bool cautious, std::function<void(const absl::Status&)> done)> write_libraries;
   // See NodeCredentials::SecretsWith.
   std::function<bus::SecretsPtr(const bus::Topology* topology, std::string_view node_id)> secrets;
+  // Changes cluster-shared-state soon, unless the operator has set it.
+  std::function<void(bool shares)> imply_sharing;
 };
 
 class CatalogApplier {

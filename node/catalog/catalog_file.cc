@@ -144,6 +144,12 @@ absl::Status CatalogFile::RetireSetAside() {
   return fs_->SyncDir(storage::DirName(path_));
 }
 
+absl::Status CatalogFile::Remove() {
+  file_.reset();
+  const absl::StatusOr<bool> exists = fs_->Exists(path_);
+  return !exists.ok() || !*exists ? exists.status() : fs_->RemoveFile(path_);
+}
+
 absl::Status CatalogFile::SetAside(std::string_view why) {
   file_.reset();
   const absl::StatusOr<bool> exists = fs_->Exists(path_);

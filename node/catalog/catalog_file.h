@@ -34,6 +34,7 @@ class CatalogFile {
   absl::Status Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added);
   // Renames the file, if there is one, and logs the reason.
   absl::Status SetAside(std::string_view why);
+  absl::Status Remove();
   // Whether the file that was last set aside belonged to this cluster, and the node has not left the cluster since.
   bool WasSetAside(std::string_view cluster) const;
   // Call when the node has left its cluster. Renames the file that was set aside, if any, so WasSetAside ignores it.

@@ -46,10 +46,12 @@ CatalogRunner::CatalogRunner(const CatalogParts* parts, CatalogApplier* applier,
 
 absl::Status CatalogRunner::Open(uint64_t noted_round) {
   noted_round_ = noted_round;
-  if (!parts_.node->config()->cluster_shared_state) {
+  const ConfigPtr config = parts_.node->config();
+  if (!config->cluster_shared_state) {
     if (const auto saved = file_.Load(); saved.ok() && StandbyRole::In(saved->state.entries).gate().read_only())
       return absl::FailedPreconditionError(Cat("'cluster-shared-state no': ", kStandbyNeedsSharedState));
     baseline_->Open(nullptr);
+    implied_.Record(*config, /*has_catalog=*/false);
     // Only the bus can clear the round in nodes.conf, and it starts after the data has been loaded.
     if (noted_round != 0) file_.MarkOff();
     // Users may change while sharing is off, and an old catalog would then undo that.
@@ -59,9 +61,13 @@ absl::Status CatalogRunner::Open(uint64_t noted_round) {
   if (!saved.ok()) return saved.status();
   loaded_ = *std::move(saved);
   const bool lost = loaded_.state.empty() && noted_round != 0 && !file_.IsMarkedOff();
-  baseline_->Open(lost || !loaded_.state.empty() ? &loaded_.state.entries : nullptr);
+  const bool had_catalog = lost || !loaded_.state.empty();
+  // The users of its own configuration may include deleted ones, so the node does not fall back to them.
+  if (had_catalog && !CanShareState(*config)) return absl::FailedPreconditionError(kSharingNeedsTrust);
+  implied_.Record(*config, had_catalog);
+  baseline_->Open(had_catalog ? &loaded_.state.entries : nullptr);
   if (lost) {
-    LOG(WARNING) << "shared state: this node has lost " << CatalogPath(*parts_.node->config())
+    LOG(WARNING) << "shared state: this node has lost " << CatalogPath(*config)
                  << ". It accepts no logins until it has received the users from another node";
     applier_->LockUsers();
     report_.locked = true;
@@ -86,7 +92,9 @@ CatalogEntries CatalogRunner::EntriesAtStart() const {
 void CatalogRunner::Follow() {
   const bus::TopologyPtr topology = parts_.node->topology();
   if (topology == nullptr) return;
-  enabled_ = parts_.node->config()->cluster_shared_state;
+  const ConfigPtr config = parts_.node->config();
+  enabled_ = config->cluster_shared_state;
+  implied_.Follow(*config, *topology, /*has_left=*/topology_ != nullptr && HasLeft(topology_.get(), *topology));
   const bus::catalog::Saved& saved = protocol_.has_value() ? protocol_->saved() : loaded_;
   if ((saved.token != 0 && saved.cluster != topology->cluster_id) || HasLeft(topology_.get(), *topology)) {
     Discard("this node has left its cluster");
@@ -131,6 +139,8 @@ void CatalogRunner::NoteRound(uint64_t round) {
 }
 
 void CatalogRunner::Discard(const std::string& why) {
+  // A node that has only asked whether its cluster shares has nothing to keep.
+  const bool only_asked = !report_.active && !parts_.node->config()->cluster_shared_state_given;
   Stop(why);
   protocol_.reset();
   loaded_ = {};
@@ -140,7 +150,7 @@ void CatalogRunner::Discard(const std::string& why) {
   proposal_decided_ = false;
   report_ = {};
   NoteRound(0);
-  const absl::Status status = file_.SetAside(why);
+  const absl::Status status = only_asked ? file_.Remove() : file_.SetAside(why);
   LOG_IF(ERROR, !status.ok()) << "shared state: delete the outdated file before the next start: " << status.message();
 }
 
@@ -203,6 +213,15 @@ void CatalogRunner::FinishOwnChanges() {
   baseline_->OnDecided(entries);
 }
 
+void CatalogRunner::ReviewImpliedSharing() {
+  const ConfigPtr config = parts_.node->config();
+  const bool had_catalog = report_.active || report_.locked;
+  if (protocol_.has_value() && !had_catalog) implied_.Ask(*config, *topology_, *protocol_);
+  implied_.Record(*config, had_catalog);
+  const bool wanted = implied_.wanted(*config);
+  if (!config->cluster_shared_state_given && wanted != config->cluster_shared_state) parts_.imply_sharing(wanted);
+}
+
 void CatalogRunner::OfferIndexes() {
   if (NowMs() < next_offer_ms_) return;
   CatalogEdit edit = applier_->index_follower().Offer(*topology_);
@@ -227,7 +246,10 @@ int64_t CatalogRunner::Tick() {
     if (std::exchange(proposal_decided_, false)) FinishOwnChanges();
     applier_->PollLibraries(/*wait_ms=*/0);
   }
-  if (topology_ != nullptr) Report();
+  if (topology_ != nullptr) {
+    ReviewImpliedSharing();
+    Report();
+  }
   if (!enabled_) return kIdleWakeMs;
   return protocol_.has_value() && protocol_->busy() ? Protocol::kBusyTickMs : Protocol::kTickMs;
 }
@@ -259,8 +281,9 @@ void CatalogRunner::Report() {
   const Stage stage = running ? protocol_->stage() : Stage::kStarting;
   const std::string waiting_for = running ? protocol_->WaitingFor() : enabled_ ? kNoClusterId : "";
   if (report_.waiting_for.empty() || !running) waiting_since_ms_ = NowMs();
-  const bool waits_long =
-      !waiting_for.empty() && (stage == Stage::kBlocked || NowMs() - waiting_since_ms_ >= kPatienceMs);
+  // Without the directive, a node is blocked for a moment whenever it joins a cluster that does not share.
+  const bool refused = stage == Stage::kBlocked && parts_.node->config()->cluster_shared_state_given;
+  const bool waits_long = !waiting_for.empty() && (refused || NowMs() - waiting_since_ms_ >= kPatienceMs);
   LOG_IF(WARNING, waits_long && (!report_.waits_long || waiting_for != report_.waiting_for))
       << "shared state: " << waiting_for
       << (stage == Stage::kBlocked ? "; until that is resolved, commands change only this node" : "");

@@ -15,6 +15,7 @@
 #include "node/catalog/applier.h"
 #include "node/catalog/catalog_file.h"
 #include "node/catalog/catalog_service.h"
+#include "node/catalog/implied_sharing.h"
 
 namespace skein::node {
 
@@ -48,6 +49,7 @@ class CatalogRunner final : private bus::catalog::Host {
 
   void Begin(const bus::Topology& topology);
   void Discard(const std::string& why);
+  void ReviewImpliedSharing();
   void OfferIndexes();
   // The saved entries, with the changes of this node's configuration.
   CatalogEntries EntriesAtStart() const;
@@ -67,6 +69,7 @@ class CatalogRunner final : private bus::catalog::Host {
   bus::catalog::Saved loaded_;  // until the protocol takes it
   std::optional<bus::catalog::Protocol> protocol_;
   bool enabled_ = false;
+  ImpliedSharing implied_;
   bus::TopologyPtr topology_;
   std::deque<std::pair<int64_t, CatalogRequest>> early_;  // requests that wait for the cluster ID, with deadlines
   std::multiset<uint64_t> waiting_clients_;

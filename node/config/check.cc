@@ -205,7 +205,8 @@ absl::Status CheckSharedState(const Config& c) {
     return BadConfig(Cat("'cluster-local-state ", entry,
                          "': expected user/NAME, or setting/NAME with the main name of a directive in lower case"));
   }
-  if (!c.cluster_shared_state) return absl::OkStatus();
+  // What an implied value needs depends on whether the node has the shared state, so node/catalog checks it.
+  if (!c.cluster_shared_state || !c.cluster_shared_state_given) return absl::OkStatus();
   if (!c.cluster_enabled) {
     return BadConfig("'cluster-shared-state yes' with 'cluster-enabled no': only a cluster shares; remove one of them");
   }

@@ -74,8 +74,11 @@ std::vector<Directive> internal::AccessDirectives() {
       {.name = "cluster-shared-state",
        .type = Type::kBool,
        .field = &Config::cluster_shared_state,
-       .help = "Whether users, function libraries and shared settings belong to the whole cluster. Requires "
-               "cluster-secret or tls-cluster."},
+       .help =
+           "Whether users, function libraries and shared settings belong to the whole cluster. Requires "
+           "cluster-secret or tls-cluster. If it is unset, a new cluster that has one of them shares, and a node that "
+           "joins a cluster does as that cluster does.",
+       .given = &Config::cluster_shared_state_given},
       {.name = "cluster-local-state",
        .type = Type::kWords,
        .flags = Directive::kImmutable,

@@ -78,7 +78,8 @@ absl::StatusOr<std::string> RewriteText(std::string_view old_text, const std::st
   Config config = now;
   config.storage_shards = ConfiguredShape(now).shards;
   config.databases = ConfiguredShape(now).databases;
-  if (now.maxmemory_derived()) config.maxmemory = 0;  // likewise
+  if (now.maxmemory_derived()) config.maxmemory = 0;                         // likewise
+  if (!now.cluster_shared_state_given) config.cluster_shared_state = false;  // the data directory keeps that choice
   std::vector<std::string_view> lines = storage::SplitLines(old_text);
   if (lines.back().empty()) lines.pop_back();
   std::map<const Directive*, std::vector<std::string_view>> said;

@@ -30,7 +30,8 @@ void Loops::SetConfig(ConfigPtr config) {
     config_.swap(config);
     ++config_version_;
   }
-  Wake(~LoopSet{0});
+  // A starting node derives some values before it creates its loops.
+  if (loops_.back() != nullptr) Wake(~LoopSet{0});
 }
 
 }  // namespace skein::node

@@ -176,6 +176,14 @@ void LiveConfig::OnContainerMemory(uint64_t limit) {
   Publish(std::move(next));
 }
 
+void LiveConfig::ImplySharing(bool shares) {
+  const storage::MutexLock one_at_a_time(&change_mutex_);
+  if (config()->cluster_shared_state_given || config()->cluster_shared_state == shares) return;
+  auto next = std::make_shared<Config>(*config());
+  next->cluster_shared_state = shares;
+  Publish(std::move(next));
+}
+
 void LiveConfig::SetLoadedLayout(DataShape layout) {
   const storage::MutexLock one_at_a_time(&change_mutex_);
   const ConfigPtr now = config();

@@ -66,6 +66,9 @@ class LiveConfig final : public ConfigControl {
   // Adjusts the default of maxmemory to a new limit of the container. Call it on a loop.
   void OnContainerMemory(uint64_t limit);
 
+  // Changes cluster-shared-state, unless it has been set. Call it on a loop.
+  void ImplySharing(bool shares);
+
   // Records the layout of the data that was loaded at startup. Always calls Hooks::changed, so that directives that
   // were set during the load reach the new data set.
   void SetLoadedLayout(DataShape layout);

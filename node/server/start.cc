@@ -12,6 +12,7 @@
 
 #include "node/api/client_ids.h"
 #include "node/catalog/catalog_service.h"
+#include "node/catalog/implied_sharing.h"
 #include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
 #include "node/config/implied_aof.h"
@@ -63,6 +64,12 @@ absl::Status NodeImpl::Open() {
   const bus::BusOptions bus_options = BusOptionsOf(config);
   if (absl::Status status = endpoints_.Open(config, options_.any_port); !status.ok()) return status;
   const uint64_t shared_round = config.cluster_enabled ? bus::Bus::ReadSharedStateRound(bus_options) : 0;
+  const bus::TopologyPtr known = config.cluster_enabled ? bus::Bus::LastKnown(bus_options) : nullptr;
+  if (ImpliesSharing(config, known.get(), shared_round)) {
+    auto sharing = std::make_shared<Config>(config);
+    sharing->cluster_shared_state = true;
+    shared_.loops.SetConfig(std::move(sharing));
+  }
   if (absl::Status status = catalog_->Open(shared_round); !status.ok()) return status;
 
   // A primary that has replicas begins its reign when it knows that none of them has more of its log.
@@ -81,7 +88,7 @@ absl::Status NodeImpl::Open() {
   const LoopImpl::Services services{&loops_, replication_.get(), migrations_.get(), &balancing_, &shutdown_};
   for (uint32_t i = 0; i < loop_count(); ++i) loops_.Add(std::make_unique<LoopImpl>(this, &shared_, services, i));
   loops_.at(0).Listen(endpoints_.sockets(), &descriptors_);
-  if (const bus::TopologyPtr known = config.cluster_enabled ? bus::Bus::LastKnown(bus_options) : nullptr) {
+  if (known != nullptr) {
     if (Sharded(config)) shared_.loops.SetFirstClientId(FirstClientId(known->me().id()));
     bus::Exchange& pubsub = shared_.broker.exchange();
     if (known->nodes.size() > 1) pubsub.interest().AssumeLeases(pubsub.created_ms());

@@ -39,6 +39,8 @@ def form(nodes: Iterable[Node], roles: str = "") -> list[Node]:
     for _, replica in pairs:
         _await_link(replica)
         _await_listed_as_replica(replica, nodes)
+    for node in nodes:
+        node.await_forwarding()
     return nodes
 
 
@@ -54,6 +56,7 @@ def join(nodes: list[Node], newcomer: Node, primary: Node | None = None) -> Node
     introduce(nodes[0], [newcomer.start()])
     nodes.append(newcomer)
     await_whole(nodes)
+    newcomer.await_forwarding()
     if primary is not None:
         newcomer.call("CLUSTER", "REPLICATE", primary.node_id())
         _await_link(newcomer)

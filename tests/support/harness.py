@@ -65,7 +65,15 @@ class Node(launcher.Server):
         super().await_start()
         if self.wants_all_slots:
             self.take_all_slots()
+        if self.directives.get("cluster_bootstrap") == "yes":
+            self.await_forwarding()
         return self
+
+    def await_forwarding(self) -> None:
+        """After a node has joined, its proxy-port replies LOADING until it knows the cluster's users."""
+        if self.directives.get("proxy_port") and "cluster_shared_state" not in self.directives:
+            self.await_condition(lambda: re.match(rb"state:(active|blocked|off)",
+                                                  self.call("CLUSTER", "SHARED-STATE", "STATUS")), "does not forward")
 
 
 def spread(count):

@@ -12,6 +12,7 @@
 #include "node/api/refusals.h"
 #include "node/api/session.h"
 #include "node/catalog/catalog_service.h"
+#include "node/catalog/implied_sharing.h"
 #include "node/commands/server/shared_change.h"
 #include "node/config/check.h"
 #include "node/config/text.h"
@@ -24,10 +25,9 @@ absl::Status CheckClusterCanSearch(const Call& call) {
   const Config& config = *call.config;
   if (call.loop->topology() == nullptr) return absl::UnavailableError(kLoading);
   if (config.cluster_shared_state) return absl::OkStatus();
-  const bool trusted = HasClusterSecret(config) || config.tls_cluster;
   return absl::FailedPreconditionError(
       Cat("ERR Search in a sharded cluster needs shared state: ",
-          trusted ? "" : "give all nodes the same cluster-secret or enable tls-cluster, and then ",
+          CanShareState(config) ? "" : "give all nodes the same cluster-secret or enable tls-cluster, and then ",
           "run skein-admin config HOST:PORT set cluster-shared-state yes --save"));
 }
 

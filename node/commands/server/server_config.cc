@@ -10,6 +10,7 @@
 #include "node/api/node.h"
 #include "node/api/session.h"
 #include "node/catalog/catalog_service.h"
+#include "node/catalog/implied_sharing.h"
 #include "node/commands/help.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/change_note.h"
@@ -91,6 +92,9 @@ void ConfigSetCommand(Call& call) {
   if (!changed->cluster_shared_state && config->cluster_shared_state &&
       call.node->catalog()->standby().gate().read_only()) {
     return call.reply->Error(std::string(SetFailed("cluster-shared-state", kStandbyNeedsSharedState).message()));
+  }
+  if (changed->cluster_shared_state && !CanShareState(*changed) && call.node->catalog()->report().active) {
+    return call.reply->Error(std::string(SetFailed(pairs.back().first, kSharingNeedsTrust).message()));
   }
   const auto is_password = [](const auto& pair) { return SameName(pair.first, "requirepass"); };
   const bool shared_password = std::ranges::any_of(pairs, is_password) && SharesUser(call, kDefaultUser);

@@ -151,7 +151,7 @@ def test_scan_can_continue_on_any_node(nodes: Nodes) -> None:
     (["EVAL", "redis.call('SET', KEYS[1], 1)", 2, "a", "b"], "common hash tag"),
     (["MSET", "a", 1, "b"], "wrong number of arguments"),
     (["CONFIG", "SET", "maxmemory", 1], "skein-admin"), (["SHUTDOWN"], "skein-admin"), (["MONITOR"], "ordinary port"),
-    (["ACL", "SETUSER", "x"], "skein-admin"), (["SWAPDB", 0, 1], "unsharded")], ids=lambda value: str(value[0]))
+    (["ACL", "LOAD"], "skein-admin"), (["SWAPDB", 0, 1], "unsharded")], ids=lambda value: str(value[0]))
 def test_what_cannot_be_done_is_refused_with_advice(nodes: Nodes, command: list[Any], advice: str) -> None:
     with connect(nodes[0]) as client:
         assert advice in error_of(client, *command)

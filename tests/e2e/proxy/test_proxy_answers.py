@@ -100,7 +100,9 @@ def test_a_client_id_names_one_client_on_every_node(nodes: Nodes, connect: Conne
     assert error_of(operator, "CLIENT", "KILL", "COLOR", "red") == "ERR syntax error"
 
 
-def test_client_kill_reaches_all_clients_of_a_user(nodes: Nodes, connect: Connect) -> None:
+def test_client_kill_reaches_all_clients_of_a_user(make_node: MakeNode, connect: Connect) -> None:
+    nodes = proxies.form(make_node, replica_of=[0], cluster_shared_state="no")  # One node gets other rules.
+    connect(nodes[0]).pipeline([["SET", tag, 1] for tag in TAGS])
     for node in nodes:
         node.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
     caller, *others = clients = [connect(node) for node in nodes * 2]

@@ -211,4 +211,4 @@ def test_a_node_that_leaves_closes_its_proxy_clients(make_node: MakeNode) -> Non
         assert client.at_end()
         assert worker.raw_reply().startswith(b"-INDOUBT") and worker.at_end()
     with connect(entry) as client:
-        assert error_of(client, "GET", "key").startswith("CLUSTERDOWN")
+        await_that(lambda: error_of(client, "GET", "key").startswith("LOADING"))  # It no longer has the users.

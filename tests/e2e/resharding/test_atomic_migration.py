@@ -203,7 +203,8 @@ def test_functions_go_ahead_of_slots(make_cluster: MakeCluster, how: str) -> Non
 def test_over_tls_with_a_password_and_a_secret(make_node: Make, tmp_path: pathlib.Path) -> None:
     site = Site(tmp_path / "site")
     source, target = nodes = [make_node(**site.directives(harness.free_port()), tls_replication="yes",
-                                        cluster_secret="correct-horse-battery-staple").start() for _ in range(2)]
+                                        cluster_secret="correct-horse-battery-staple",
+                                        cluster_shared_state="no").start() for _ in range(2)]  # masterauth is needed
     clusters.form(nodes)
     before = fill(source, [0], 1000)
     words = ["CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", target.node_id()]

@@ -105,7 +105,7 @@ def test_a_replica_is_disconnected_until_its_user_is_enabled_again(make_node: Ma
 
 
 def test_proxy_port_obeys_the_entry_and_the_owner(make_node: MakeNode) -> None:
-    nodes = proxies.form(make_node)
+    nodes = proxies.form(make_node, cluster_shared_state="no")
     for node in nodes:
         node.call(*APP)
     with connect(nodes[0]) as app, connect(nodes[0]) as blocked:

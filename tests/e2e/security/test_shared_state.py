@@ -20,7 +20,7 @@ from support import clusters, doctor, harness, scaled
 from support.clusters import replicate
 from support.logins import SECRET, accepts, library, log_in_as
 from support.replicas import linked
-from support.shared_state import EVERYTHING, SHARED, await_status, status
+from support.shared_state import EVERYTHING, SHARED, await_status, setting, status
 from support.waits import await_that
 
 pytestmark = skein_only
@@ -35,10 +35,6 @@ def error(node: harness.Node, *words: Any) -> str:
 
 def admin(command: str, node: harness.Node, *words: Any, check: bool = True) -> Any:
     return harness.run([harness.admin_binary(), command, "127.0.0.1:%d" % node.port, *words], check=check)
-
-
-def setting(node: harness.Node, name: str) -> str:
-    return str(node.call("CONFIG", "GET", name)[1].decode())
 
 
 def libraries(node: harness.Node) -> set[str]:
@@ -129,7 +125,7 @@ def test_deleting_a_user_disconnects_its_clients_everywhere(make_sharing: Factor
 
 @doctor.remedy("shared-state")
 def test_a_running_cluster_starts_sharing_only_when_its_nodes_agree(make_cluster: Factory) -> None:
-    nodes = make_cluster(3, cluster_secret=SECRET)
+    nodes = make_cluster(3, cluster_secret=SECRET, cluster_shared_state="no")
     doctor.write_keys(nodes[0])
     nodes[1].call("ACL", "SETUSER", "extra", "on", ">one", *EVERYTHING)
     nodes[2].call("FUNCTION", "LOAD", library("f", 1))
