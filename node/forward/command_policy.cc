@@ -101,14 +101,14 @@ CommandPolicy PolicyOfKeys(const CommandSpec& spec) {
 
 }  // namespace
 
-CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config) {
+CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config, absl::FunctionRef<bool()> shares_state) {
   if (spec.scope == Scope::kShard && spec.route == nullptr) return PolicyOfKeys(spec);
   if ((spec.flags & kFlagAsksOwners) != 0) return {Route::kLocal};
   const std::string_view name = spec.parent != nullptr ? spec.parent : spec.name;
   const std::string_view subcommand = spec.parent != nullptr ? spec.name : "";
   // With shared state, one node makes these changes for the whole cluster.
-  if (name == "function" && (spec.flags & kFlagWrite) != 0 && !config.cluster_shared_state) return {Route::kAllShards};
-  if (name == "acl" && subcommand.ends_with("user") && config.cluster_shared_state) return {Route::kLocal};
+  if (name == "function" && (spec.flags & kFlagWrite) != 0 && !shares_state()) return {Route::kAllShards};
+  if (name == "acl" && subcommand.ends_with("user") && shares_state()) return {Route::kLocal};
   if (config.proxy_count_all_receivers && name == "publish") return AsksPeers(Subject::kReceivers);
   for (const PolicyRow& row : kPolicies) {
     if (row.name == name && (row.subcommand.empty() || row.subcommand == subcommand)) return row.policy;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "node/api/command.h"
 #include "node/config/config.h"
 #include "node/forward/reply_plan.h"
@@ -49,7 +50,8 @@ struct CommandPolicy {
   const char* refusal = nullptr;  // kRefused: the error
 };
 
-CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config);
+// `shares_state` tells whether a change on this node reaches the whole cluster. Few commands need to call it.
+CommandPolicy PolicyOf(const CommandSpec& spec, const Config& config, absl::FunctionRef<bool()> shares_state);
 inline bool IsCommand(const CommandSpec& spec, std::string_view name) {
   return spec.parent == nullptr && spec.name == name;
 }

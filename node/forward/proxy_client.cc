@@ -34,9 +34,11 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
   if (closed && transaction_ == nullptr && !watching() && inquiry_ == nullptr) [[unlikely]] {
     if (const uint32_t id = CurrentDatabaseId(routing.topology(), s_.st.db); id != s_.st.db) return Reselect(id);
   }
+  const auto shares_state = [this] { return context_->node->catalog()->shares(); };
   // In a whole database, DBSIZE and its like go to one slot, as commands with keys do.
   const Command c{p, spec, argv, input.substr(0, p.end - p.begin),
-                  p.routed && p.key_index < 0 ? CommandPolicy{Route::kKeys} : PolicyOf(spec, context_->loop->config())};
+                  p.routed && p.key_index < 0 ? CommandPolicy{Route::kKeys}
+                                              : PolicyOf(spec, context_->loop->config(), shares_state)};
   const Route route = c.policy.route;
   const bool local = route == Route::kLocal || route == Route::kConnection || route == Route::kUnsubscribe;
   // QUIT and RESET are not queued.

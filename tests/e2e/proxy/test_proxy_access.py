@@ -9,7 +9,9 @@ import resp
 from benchmarks import private_network
 from conftest import skein_only
 from support import clusters, harness, proxies
+from support.logins import library
 from support.proxies import MakeNode, connect, error_of
+from support.shared_state import await_status
 from support.tls_site import Site
 from support.waits import await_that
 
@@ -28,7 +30,7 @@ def test_bad_configurations(make_node: MakeNode, directives: dict[str, Any], com
 
 @pytest.mark.core
 def test_the_entry_and_the_owner_check_the_user(make_node: MakeNode) -> None:
-    nodes = proxies.form(make_node)
+    nodes = proxies.form(make_node, cluster_shared_state="no")
     for node in nodes[:2]:
         node.call("ACL", "SETUSER", "app", "on", ">word", "~b", "~c", "~a", "+@read", "+@write", "+@transaction",
                   "-clusterscan")
@@ -48,6 +50,18 @@ def test_the_entry_and_the_owner_check_the_user(make_node: MakeNode) -> None:
         assert client.at_end()
 
 
+@pytest.mark.parametrize("state, directives", [("off", {"cluster_shared_state": "no"}), ("blocked", {})])
+def test_without_shared_state_functions_reach_all_shards_and_users_are_refused(
+        make_node: MakeNode, state: str, directives: dict[str, str]) -> None:
+    names = iter("abc")
+    nodes = proxies.form(lambda **common: make_node(user=next(names) + " off", **common), **directives)
+    await_status(nodes, state=state)
+    with connect(nodes[0]) as client:
+        assert "skein-admin" in error_of(client, "ACL", "SETUSER", "app")
+        client.call("FUNCTION", "LOAD", library("f", 1))
+    assert [node.call("FCALL", "f", 0) for node in nodes] == [1] * 3
+
+
 def test_a_denied_exec_is_logged_as_part_of_its_transaction(make_node: MakeNode) -> None:
     node = proxies.form(make_node)[0]
     node.call("ACL", "SETUSER", "app", "on", ">word", "+multi")
@@ -59,7 +73,7 @@ def test_a_denied_exec_is_logged_as_part_of_its_transaction(make_node: MakeNode)
 
 
 def test_a_node_without_a_password_opens_no_other(make_node: MakeNode) -> None:
-    nodes = proxies.form(make_node)
+    nodes = proxies.form(make_node, cluster_shared_state="no")
     nodes[1].call("CONFIG", "SET", "requirepass", "word")
     with connect(nodes[0]) as client:
         assert "needs a password" in error_of(client, "GET", "c")
