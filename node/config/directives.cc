@@ -180,7 +180,11 @@ std::string_view NearestDirective(std::string_view name) {
 absl::Status ApplyDirective(const Directive& d, const Words& words, Config* config) {
   // A bare `save` clears the list.
   if (words.empty() && !d.Is(Directive::kAppends)) return BadValue("wrong number of arguments");
-  if (d.type == Type::kCustom) return d.parse(words, config);
+  if (d.type == Type::kCustom) {
+    absl::Status parsed = d.parse(words, config);
+    if (parsed.ok() && d.given != nullptr) config->*d.given = true;
+    return parsed;
+  }
   if (d.type == Type::kWords) return ApplyList(d, words, config);
   return ApplyScalar(d, words, config);
 }

@@ -65,11 +65,6 @@ constexpr auto kCommitNames = [] {
   return names;
 }();
 
-absl::Status ParseQuorumReads(const Words& words, Config* config) {
-  const absl::Status status = ParseNamed<&Config::quorum_reads, kQuorumReadsNames>(words, config);
-  config->quorum_reads_given |= status.ok();
-  return status;
-}
 Words FormatQuorumReads(const Config& config) {
   return {std::string(kQuorumReadsNames[static_cast<size_t>(QuorumReadsOf(config))])};
 }
@@ -215,19 +210,23 @@ void AddData(std::vector<Directive>* rows) {
               "appendfsync", 0, ParseNamed<&Config::appendfsync, kFsyncNames>,
               FormatNamed<&Config::appendfsync, kFsyncNames>,
               "When the AOF is synced to disk: always (before each reply), everysec, or no (when the kernel decides)."),
-          Custom("write-commit", 0, ParseNamed<&Config::write_commit, kCommitNames>,
-                 FormatNamed<&Config::write_commit, kCommitNames>,
-                 "When a write is acknowledged: memory (it is in the local log), disk (it is synced locally), replica "
-                 "(the replicas have it; like memory if there are none), quorum (it is synced on every in-sync "
-                 "copy, so no failover loses it), or quorum-memory (every in-sync copy has applied it, which needs "
-                 "no AOF). Set a quorum mode on all nodes."),
+          {.name = "write-commit",
+           .type = Type::kCustom,
+           .help =
+               "When a write is acknowledged: in-sync (every in-sync copy has it, so no failover loses it), or memory "
+               "(it is in the local log). A cluster node defaults to in-sync. The other values are disk (it is "
+               "synced locally), replica (the replicas have it), quorum (it is synced on every in-sync copy), and "
+               "quorum-memory (every in-sync copy has it until its process ends). Use one value on all nodes.",
+           .parse = ParseNamed<&Config::write_commit, kCommitNames>,
+           .format = FormatNamed<&Config::write_commit, kCommitNames>,
+           .given = &Config::write_commit_given},
           {.name = "quorum-reads",
            .type = Type::kCustom,
            .help = "How the primary of a shard with in-sync copies answers read-only commands: lease (at once, while "
                    "its replicas have promised not to replace it), linearizable (after a round trip to its replicas), "
                    "or local (at once, so that a replaced primary can return old data). With write-commit in-sync, the "
                    "default is lease. CLIENT QUORUM-READS overrides it for one connection.",
-           .parse = ParseQuorumReads,
+           .parse = ParseNamed<&Config::quorum_reads, kQuorumReadsNames>,
            .format = FormatQuorumReads,
            .given = &Config::quorum_reads_given},
           Bool("lazyfree-lazy-user-del", &Config::lazyfree_lazy_user_del, 0,
@@ -295,9 +294,10 @@ void AddCluster(std::vector<Directive>* rows) {
                  "File in dir in which the node stores its identity and its view of the cluster."),
           Integer("cluster-node-timeout", &Config::cluster_node_timeout, 1, kMaxInt, 0,
                   "Milliseconds without a response before a node is suspected of failure."),
-          Integer("cluster-quorum-timeout", &Config::cluster_quorum_timeout, 0, kMaxInt, 0,
-                  "Milliseconds without a response before write-commit quorum replaces a primary or removes a replica; "
-                  "at least 100. 0: 400, or cluster-node-timeout if that has been changed."),
+          Integer(
+              "cluster-quorum-timeout", &Config::cluster_quorum_timeout, 0, kMaxInt, 0,
+              "Milliseconds without a response before a primary is replaced or an in-sync replica is removed; at least "
+              "100. 0: 400, but with write-commit quorum and quorum-memory a changed cluster-node-timeout."),
           Integer("cluster-port", &Config::cluster_port, 0, 65535, kImmutable,
                   "TCP port of the cluster bus; 0: port + 10000."),
           String("cluster-announce-ip", &Config::cluster_announce_ip, 0,

@@ -166,6 +166,8 @@ absl::StatusOr<Config> LoadConfig(int argc, const char* const* argv, LoadMode* m
   }
   if (absl::Status status = LoadAfterFile(std::move(source), &loading); !status.ok()) return status;
   ApplyTlsOnlyDefaults(config, loading.given, &config);
+  // A standalone primary has no voters that could stop the promotion of a stale replica, so it waits for none.
+  if (!config.write_commit_given && config.cluster_enabled) config.write_commit = WriteCommit::kInSync;
   ApplyAofDefaults(loading.given, &config);
   if (absl::Status status = FinishLoading(&config, warnings); !status.ok()) return status;
   return config;

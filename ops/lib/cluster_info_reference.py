@@ -46,7 +46,7 @@ SECTIONS = [
         "cluster_current_epoch": "the highest epoch that this node knows",
         "cluster_my_epoch": "the configuration epoch of this node, or of its primary",
         "cluster_elections_started cluster_votes_given":
-            "elections that this node has started or voted in, except under `write-commit quorum`",
+            "elections that this node has started or voted in, except in a quorum mode",
         "cluster_elections_won": "elections that it has won in any mode, and takeovers",
         "cluster_lost_shards": "[lost shards](scaling.md) whose slots are not served",
         "cluster_lost_shards_replaced": "lost shards replaced since the node started, and in the day before",
@@ -60,8 +60,9 @@ SECTIONS = [
     }),
     Section("Quorum mode", {
         "cluster_quorum_state":
-            "`on` when [`write-commit quorum`](consistency.md) or `quorum-memory` holds for all slots; "
+            "`on` when a [quorum mode](consistency.md#modes), such as the default `in-sync`, holds for all slots; "
             "else `off`, `starting` or `stopping`",
+        "cluster_quorum_mode": "this node's `write-commit`",
         "cluster_quorum_waiting_for": "what keeps the state from becoming `on` or `off`",
         "cluster_quorum_in_sync cluster_quorum_in_sync_nodes":
             "the number and IDs of the in-sync copies of this node's shard",
@@ -71,9 +72,10 @@ SECTIONS = [
             "voters that were [restored](consistency.md#restored-voters) and do not vote yet",
         "cluster_quorum_configuration": "the number of the shard's configuration, which grows with each change",
         "cluster_quorum_takeovers":
-            "how often an operator or `cluster-replace-lost-shards` has accepted a loss of data in the shard",
+            "how often the shard has continued without an in-sync copy or a vote, and so may have lost writes",
         "cluster_quorum_copy_kind":
-            "`memory` if this node's copy [ends with its process](consistency.md#quorum-in-memory), else `disk`",
+            "what this node's copy survives: a power loss (`disk`), a [crash of its process]"
+            "(consistency.md#when-hosts-lose-power) (`aof`), or neither (`memory`)",
         "cluster_quorum_slow_nodes": "on a primary, the replicas that have recently delayed replies",
         "cluster_quorum_stopped": "why this primary does not serve",
         "cluster_quorum_copy_verified":

@@ -21,6 +21,7 @@ FOLDER = pathlib.Path(os.environ.get("SKEIN_CLUSTER_DIR", bazel.ROOT / ".cluster
 SLOTS = 16384
 SECRET_FILE = "cluster-secret"  # in FOLDER
 BUS_OFFSET = 10000
+DEFAULT_COMMIT = "in-sync"
 QUORUM_TIMEOUT_MS = 400  # the default, which a changed cluster-node-timeout would replace
 SENTINEL_NAME = "mymaster"  # the default of sentinel-primary-name
 START_TIMEOUT = 60  # seconds until a node answers, be it that it is loading
@@ -39,13 +40,13 @@ class Plan:
     port: int
     binary: str
     replicas: int = 0  # of each primary
-    write_commit: str = "memory"
+    write_commit: str = DEFAULT_COMMIT
     unsharded: bool = False
     formed: bool = True  # False until the first ops/up has joined the nodes and assigned the slots.
 
     @property
     def quorum(self) -> bool:
-        return self.write_commit in ("quorum", "quorum-memory")
+        return self.write_commit in (DEFAULT_COMMIT, "quorum", "quorum-memory")
 
     @property
     def primaries(self):
@@ -85,13 +86,13 @@ class Plan:
             text += ", %d of them replicas" % (self.nodes * self.replicas)
         if self.unsharded:
             text += ", with --unsharded"
-        return text if self.write_commit == "memory" else text + ", with --write-commit " + self.write_commit
+        return text if self.write_commit == DEFAULT_COMMIT else text + ", with --write-commit " + self.write_commit
 
     def command(self) -> str:
         """The command that starts this cluster."""
         return "ops/up --nodes %d --replicas %d --port %d%s%s" % (
             self.nodes, self.replicas, self.port, " --unsharded" if self.unsharded else "",
-            "" if self.write_commit == "memory" else " --write-commit " + self.write_commit)
+            "" if self.write_commit == DEFAULT_COMMIT else " --write-commit " + self.write_commit)
 
     def save(self):
         aside = FOLDER / "cluster.json.new"
@@ -201,7 +202,7 @@ def _configuration(plan, port):
         *_proxy_directives(plan, port),
         *(["appendonly no", 'save ""', "cluster-replace-lost-shards yes"] if plan.write_commit == "quorum-memory" else
           ["appendonly yes", "appendfsync everysec"]),
-        *(["write-commit " + plan.write_commit] if plan.write_commit != "memory" else []),
+        *(["write-commit " + plan.write_commit] if plan.write_commit != DEFAULT_COMMIT else []),
         *(["http-port %d" % http_port] if http_port else []),
         "",
     ])

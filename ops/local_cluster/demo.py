@@ -16,7 +16,6 @@ from typing import Any
 import redis
 
 import process
-import resp
 import terminal
 from local_cluster import cluster
 from local_cluster.load import client_name, connect, disconnect
@@ -27,7 +26,6 @@ PATIENCE = 60  # seconds until a replica must have taken over
 PREFIX = "skein-demo:"
 KEPT_SECONDS = 600
 CLIENT_ERRORS = (redis.RedisError, redis.exceptions.RedisClusterException, OSError)
-QUORUM_MODE = "quorum-memory"
 
 
 @dataclasses.dataclass
@@ -199,41 +197,3 @@ def run(plan: cluster.Plan) -> bool:
     if victim := _fail_over(plan):
         _restart(plan, victim)
     return bool(victim)
-
-
-def _set_mode(plan: cluster.Plan) -> None:
-    for port in cluster.running(plan):
-        with resp.Client(port) as client:
-            client.call("CONFIG", "SET", "write-commit", plan.write_commit,
-                        "cluster-quorum-timeout", cluster.QUORUM_TIMEOUT_MS if plan.quorum else 0)
-
-
-def _has_left_quorum_mode(port: int) -> bool:
-    with resp.Client(port) as client:
-        return bool(resp.fields(client.call("CLUSTER", "INFO"))["cluster_quorum_state"] == "off")
-
-
-def run_in_quorum_mode(plan: cluster.Plan) -> bool:
-    """Like run(), but with QUORUM_MODE for the duration of the failover. The configuration files do not change."""
-    switched = dataclasses.replace(plan, write_commit=QUORUM_MODE)
-    try:
-        _set_mode(switched)
-    except resp.Error as error:  # The running nodes may be of an older build.
-        terminal.say("  the nodes refuse write-commit %s, so the failover takes a node timeout: %s" % (QUORUM_MODE, error))
-        _set_mode(plan)
-        return run(plan)
-    try:
-        with terminal.Step("switching to write-commit %s for the demo" % QUORUM_MODE):
-            cluster.await_quorum(switched)
-        if not (victim := _fail_over(switched)):
-            return False
-        _restart(plan, victim)
-    finally:
-        _set_mode(plan)
-    with terminal.Step("switching back to write-commit " + plan.write_commit):
-        if not process.wait_until(lambda: all(map(_has_left_quorum_mode, plan.ports)), PATIENCE, 0.05):
-            raise cluster.Problem("write-commit %s is still in force after %d s; `redis-cli -p %d cluster doctor` says why"
-                                  % (QUORUM_MODE, PATIENCE, plan.port))
-        cluster.await_ok(plan)
-        cluster.await_replicas(plan)
-    return True

@@ -110,12 +110,10 @@ def main():
                         help="one primary that clients see as a standalone server, and a Sentinel port on each node")
     parser.add_argument("--port", type=lambda text: whole(text, 1, 55535), default=7000, metavar="P",
                         help="client port of the first node; the bus listens 10000 above (7000)")
-    parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum", "quorum-memory"),
-                        help="when a write is acknowledged; with quorum no failover loses one, and quorum-memory does "
-                             "the same for a cache without an AOF (memory)")
-    parser.add_argument("--demo", action="store_true",
-                        help="kill a primary under load, and show what the clients see; without --write-commit, the "
-                             "cluster uses quorum-memory until the demo ends")
+    parser.add_argument("--write-commit", default=cluster.DEFAULT_COMMIT,
+                        choices=(cluster.DEFAULT_COMMIT, "memory", "disk", "replica", "quorum", "quorum-memory"),
+                        help="when a write is acknowledged; memory does not wait for replicas (in-sync)")
+    parser.add_argument("--demo", action="store_true", help="kill a primary under load, and show what the clients see")
     data = parser.add_mutually_exclusive_group()
     data.add_argument("--fresh", action="store_true", help="delete the data of a stopped cluster, and create a new one")
     data.add_argument("--keep-data", action="store_true", help="start a stopped cluster with its data (the default)")
@@ -125,8 +123,6 @@ def main():
                              "until you delete the link .conda")
     options = parser.parse_args()
     from local_cluster import demo, load  # They need redis-py, which --help does not install.
-    run_demo = demo.run if options.write_commit else demo.run_in_quorum_mode
-    options.write_commit = options.write_commit or "memory"
     if options.conda and not (bazel.ROOT / ".conda").exists():
         parser.error("conda-forge's packages are not installed: run ops/install conda")
     if options.unsharded and options.nodes not in (None, 1):
@@ -151,7 +147,7 @@ def main():
                 load.run(plan)
             if options.demo:
                 terminal.say()
-                if not run_demo(plan):
+                if not demo.run(plan):
                     return 1
     except (cluster.Problem, OSError) as problem:
         print("ops/up: %s" % problem, file=sys.stderr)

@@ -23,6 +23,8 @@ IS_SKEIN = not launcher.is_peer(BINARY)
 SLOTS = launcher.SLOTS
 START_TIMEOUT = launcher.START_TIMEOUT
 NODE_TIMEOUT_MS = 2000
+# The commit mode of a cluster node whose test names none. With "default", the node chooses.
+WRITE_COMMIT = os.environ.get("SKEIN_WRITE_COMMIT", "memory")
 
 free_port = ports.reserve
 
@@ -54,6 +56,10 @@ class Node(launcher.Server):
                 self.directives.pop(name, None)
         elif self.binary == BINARY and "client_loops" in self.directives:
             self.directives.setdefault("clients_per_loop", 1)  # so that a few clients reach all loops
+        if self.binary == BINARY and IS_SKEIN and self.directives["cluster_enabled"] == "yes":
+            self.directives.setdefault("write_commit", WRITE_COMMIT)
+        if self.directives.get("write_commit") == "default":
+            del self.directives["write_commit"]
         self.wants_all_slots = launcher.is_peer(self.binary) and directives.get("cluster_bootstrap") == "yes"
 
     @property

@@ -7,7 +7,7 @@ from support import clusters, harness
 from support.waits import await_that
 
 MakeNode = Callable[..., harness.Node]
-GOVERNED_MODES = ("quorum", "quorum-memory", "in-sync")
+GOVERNED_MODES = ("quorum", "quorum-memory", "in-sync", "default")
 SETTINGS = {"appendonly": "yes", "write_commit": "quorum", "client_loops": 2, "storage_shards": 2,
             "cluster_node_timeout": 1000}
 # For tests in which no running node may be suspected.

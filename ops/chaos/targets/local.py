@@ -112,8 +112,7 @@ def _directives(options: argparse.Namespace, skein: bool) -> dict[str, object]:
             directives.update({"proxy-port": net.PROXY_PORT, "cluster-secret": secrets.token_hex(16)})
         if options.search and not options.unsharded:
             directives.update({"cluster-shared-state": "yes", "cluster-secret": secrets.token_hex(16)})
-        if options.write_commit:
-            directives["write-commit"] = options.write_commit
+        directives["write-commit"] = options.write_commit or "memory"
         if options.network == "namespaces":
             directives["cluster-seeds"] = SEED_NAME
     else:

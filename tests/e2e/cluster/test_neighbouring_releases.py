@@ -116,3 +116,37 @@ def test_a_cluster_with_a_secret_and_a_password_is_upgraded_and_rolled_back(make
             writes += 1
             assert await_that(lambda: primary.call("INCR", "b")) == writes
             caught_up(primary, replica)
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
+def test_a_cluster_without_settings_gets_the_new_default_and_is_rolled_back(make_node: MakeNode) -> None:
+    members = clusters.form([make_node(binary=PREVIOUS, save="3600 1") for _ in range(3)], "P00")
+    writes = 0
+
+    def count() -> None:
+        nonlocal writes
+        await_that(lambda: sum(replication(node).get("master_link_status") == "up" for node in members) == 2,
+                   lambda: quorum.logs(members))
+        primary, = [node for node in members if replication(node)["role"] == "master"]
+        writes += 1
+        assert await_that(lambda: primary.call("INCR", "b")) == writes
+
+    def install(binary: str) -> None:
+        for node in reversed(members):
+            count()
+            if node.binary == harness.BINARY:
+                node.call("CONFIG", "SET", "appendonly", "no")
+            assert node.terminate() == 0
+            node.binary = binary
+            node.start()
+            clusters.await_whole(members)
+        count()
+
+    install(harness.BINARY)
+    quorum.await_in_sync(*members)
+    count()
+    for node in members:
+        node.call("CONFIG", "SET", "write-commit", "memory")
+    quorum.await_state(members, "off")
+    install(str(PREVIOUS))

@@ -125,14 +125,14 @@ def test_the_demo_kills_a_primary_and_quorum_loses_no_write(ops: Ops) -> None:
 
 @skein_only
 @pytest.mark.unsanitized
-def test_the_demo_uses_quorum_in_memory_and_leaves_the_cluster_as_it_was(ops: Ops) -> None:
+def test_the_demo_loses_no_write_by_default(ops: Ops) -> None:
     port = free_ports(8)
     up = ("up", "--no-install", "--port", port)
     code, said = ops(*up, "--demo")
-    assert code == 0 and "switching to write-commit quorum-memory" in said and "; 0 of them cannot" in said, said
+    assert code == 0 and "took over" in said and "; 0 of them cannot" in said, said
     for step in range(6):
         with resp.Client(port + step) as client:
-            assert client.call("CONFIG", "GET", "write-commit")[1] == b"memory"
+            assert client.call("CONFIG", "GET", "write-commit")[1] == b"in-sync"
     harness.run(["redis-cli", "-c", "-p", port, "SET", "mine", "1"])
     ops("down")
     code, said = ops(*up, "--keep-data")
@@ -156,7 +156,7 @@ def test_up_starts_a_cache_that_fails_over_without_an_aof(ops: Ops) -> None:
 
 
 @skein_only
-@pytest.mark.parametrize("mode", ["replica", "quorum"])
+@pytest.mark.parametrize("mode", ["memory", "replica", "quorum"])
 def test_up_takes_a_commit_mode(ops: Ops, mode: str) -> None:
     port = free_ports(6)
     up = ("up", "--no-install", "--port", port)

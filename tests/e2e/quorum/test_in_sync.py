@@ -1,4 +1,4 @@
-"""write-commit in-sync: what a copy survives, and how a shard continues without an operator."""
+"""write-commit in-sync, the default: what a copy survives, and how a shard continues without an operator."""
 
 import contextlib
 import os
@@ -22,7 +22,7 @@ from support.waits import await_that
 from targets import power
 
 pytestmark = skein_only
-IN_SYNC: dict[str, Any] = {"write_commit": "in-sync", "appendfsync": "no"}
+IN_SYNC: dict[str, Any] = {"write_commit": "default", "appendfsync": "no"}
 KEYS = ["b", "a"]  # of storage shards 0 and 1
 
 

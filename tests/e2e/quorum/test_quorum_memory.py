@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import signal
 from collections.abc import Sequence
 from typing import Any
@@ -12,7 +13,7 @@ import resp
 from conftest import skein_only
 from support import clusters, doctor, harness, migrations, scaled, unsharded
 from support.quorum import (PATIENT, QUORUM_TIMEOUT_ONLY, SAFE_NODE_TIMEOUT, MakeNode, await_in_sync, await_state,
-                            await_value, await_verified, await_writable, cut_replication, field, form, logs)
+                            await_value, await_verified, await_voters, await_writable, cut_replication, field, form, logs)
 from support.replicas import follow, held_keys, linked, replication
 from support.stateful_set import KEYS, Pods
 from support.sync_stream import ask, read_bulk, read_change
@@ -172,9 +173,12 @@ def test_a_cache_starts_again_after_the_whole_cluster_has_restarted(make_node: M
 
 def test_the_cache_of_the_manual_survives_a_failover_and_a_restart_of_all_copies(make_node: MakeNode) -> None:
     page = (harness.ROOT / "docs" / "choosing.md").read_text(encoding="utf-8")
-    (recipe,) = re.findall(r"(?s)make it a cache.*?```conf\n(.*?)```", page)
-    directives: dict[str, Any] = {name.replace("-", "_"): value for name, value in map(str.split, recipe.splitlines())}
-    primary, *replicas = nodes = unsharded.form(make_node, appendonly="no", **directives)
+    (recipe,) = re.findall(r"(?s)a cluster a cache.*?```conf\n(.*?)```", page)
+    directives: dict[str, Any] = {name.replace("-", "_"): value for name, value in map(shlex.split, recipe.splitlines())}
+    primary, *replicas = nodes = unsharded.form(make_node, write_commit="default", **directives)
+    await_in_sync(*nodes)
+    await_verified(*replicas)
+    await_voters(nodes, 3)
     primary.call("SET", "b", "kept")
     primary.kill()
     assert unsharded.await_primary(replicas).call("GET", "b") == b"kept"
