@@ -211,6 +211,11 @@ class DataSetImpl : public DataSet {
   absl::Status CloseForShutdown() override {
     const std::shared_ptr<FileLock> folder = lock();  // Close would release it
     if (absl::Status status = Close(); !status.ok() || folder == nullptr || !logged() || aside()) return status;
+    Lsn sum_of_ends = 0;
+    for (const std::unique_ptr<Shard>& shard : shards_)
+      sum_of_ends += shard->log() == nullptr ? 0 : shard->log()->end();
+    const absl::Status noted = KnownSnapshots(options_).NoteStop(sum_of_ends);
+    LOG_IF(WARNING, !noted.ok()) << "cannot record the clean stop: " << noted.message();
     const auto deadline = std::chrono::steady_clock::now() + kKeyUseSaveTime;
     ForEachShardInParallel([&](Shard& shard) {
       if (shard.log() != nullptr)
@@ -381,7 +386,8 @@ absl::StatusOr<std::unique_ptr<DataSet>> DataSet::Open(const DataSetOptions& opt
     if (verdict->newest == Newest::kLog) {
       absl::Status status;
       if (!verdict->dump_in_log) status = KeepOlder(options, options.save.rdb_name, options.append_dir);
-      if (status.ok()) status = KnownSnapshots(options).Adopt(options.aof_implied);
+      const bool has_both = options.aof_implied || (options.append_only && !options.save.save_points.empty());
+      if (status.ok()) status = KnownSnapshots(options).Adopt(/*create=*/has_both);
       if (status.ok() && !options.append_only) status = set->EndLogs();
       if (!status.ok()) return status;
       if (!converts) return set;

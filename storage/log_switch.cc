@@ -307,11 +307,8 @@ ShardPlace LogSwitch::PlaceOf(const Shard& shard) const {
   ShardPlace place;
   if (!has_aof) place.aof = ended_[shard.index()];
   if (log == nullptr || log->history().empty()) return place;
-  if (has_aof) {
-    place.aof = LogPlace{.reign = log->history().back().id, .lsn = log->end()};
-  } else {
-    place.replication = SavedPosition{{log->end(), log->history()}, log->backlog() != nullptr};
-  }
+  if (has_aof) place.aof = LogPlace{.reign = log->history().back().id, .lsn = log->end()};
+  place.replication = SavedPosition{{log->end(), log->history()}, log->backlog() != nullptr};
   return place;
 }
 

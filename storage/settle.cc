@@ -19,10 +19,16 @@ namespace {
 std::string DumpPath(const DataSetOptions& options) { return JoinPath(options.dir, options.save.rdb_name); }
 
 absl::Status MayBeRestore(const DataSetOptions& options) {
-  return absl::FailedPreconditionError(
-      DumpPath(options) + ": may have been restored, but lacks writes that are in " + AppendDir(options) +
-      "; to load the snapshot, move that directory away, and to keep the writes, move the snapshot away" +
-      SeeRunbook("switched-off"));
+  return absl::FailedPreconditionError(DumpPath(options) + ": has other data than " + AppendDir(options) +
+                                       ", and either may have been restored; to load the snapshot, move that directory "
+                                       "away, and to load the AOF, move the snapshot away" +
+                                       SeeRunbook("switched-off"));
+}
+
+Lsn SumOfEnds(const FoundLog& log) {
+  Lsn sum = 0;
+  for (const FoundLog::PerShard& shard : log.shards) sum += shard.end;
+  return sum;
 }
 
 // An RDB file tells in whole seconds when it was saved. If that is the second in which the log ended, the file system
@@ -107,11 +113,10 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
                               const std::vector<std::unique_ptr<Shard>>* shards) {
   const Verdict alone{.newest = Newest::kLog, .dump_in_log = true};
   const absl::StatusOr<std::optional<DumpHead>> dump = FindDump(options);
-  const absl::StatusOr<SnapshotOrigin> origin = KnownSnapshots(options).Origin(
-      log.off != 0 ? log.off : log.latest, dump.value_or(std::nullopt).value_or(DumpHead()).saved);
-  if (!origin.ok()) return origin.status();
-  const bool may_restore = options.aof_implied && (log.read || log.off != 0);
-  if (may_restore && *origin == SnapshotOrigin::kRestored) return Verdict{.newest = Newest::kDump, .restored = true};
+  const absl::StatusOr<SnapshotFacts> known = KnownSnapshots(options).Find();
+  if (!known.ok()) return known.status();
+  if (options.aof_implied && known->foreign && !known->noted && log.read && known->stopped_at == SumOfEnds(log))
+    return Verdict{.newest = Newest::kDump, .restored = true};
   if (absl::IsDataLoss(dump.status()) || absl::IsUnimplemented(dump.status())) {
     // It cannot be the data of a node whose log was on. Of another it may be all there is.
     return log.off == 0 ? absl::StatusOr<Verdict>(Verdict{}) : OfImportedRdb(DumpPath(options), dump.status());
@@ -119,16 +124,19 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   if (!dump.ok()) return dump.status();
   if (!dump->has_value()) return alone;
   FoundLog dated = Dated(options, log, **dump);
-  dated.knows_dump = *origin == SnapshotOrigin::kOwn;
-  Verdict verdict = Judge(dated, Ordered(options, dated, **dump));
-  // Somebody may have put it there, so it is not overwritten.
-  if (may_restore && *origin != SnapshotOrigin::kOwn && *origin != SnapshotOrigin::kUntracked)
-    verdict.dump_in_log = false;
+  dated.knows_dump = known->listed;
+  // Somebody has put the file there, but perhaps before the last write.
+  const bool may_be_wanted = options.aof_implied && (known->foreign || known->put_back);
+  Verdict verdict = Judge(dated, may_be_wanted ? **dump : Ordered(options, dated, **dump));
+  if (may_be_wanted) verdict.dump_in_log = false;
   // A node that saved and ended: the log goes on, so that those who follow it do.
   const bool asks = log.off == 0 && shards != nullptr && !verdict.dump_in_log;
   if (asks && DumpHoldsTheSame(options, *shards)) return alone;
-  if (may_restore && *origin == SnapshotOrigin::kDoubtful && verdict.newest == Newest::kLog)
-    return MayBeRestore(options);
+  if (verdict.newest == Newest::kReadFirst) return verdict;
+  // The file was saved beside another AOF, so somebody has put this one there.
+  const bool log_may_be_wanted =
+      options.append_only && known->noted && !known->listed && log.off == 0 && !log.untouched;
+  if (verdict.newest == Newest::kLog ? may_be_wanted : log_may_be_wanted) return MayBeRestore(options);
   return verdict;
 }
 

@@ -28,7 +28,8 @@ absl::StatusOr<bool> HoldsLogs(const DataSetOptions& options);
 FoundLog FoundIn(const Manifest& manifest);
 FoundLog FoundIn(const Manifest& manifest, const std::vector<ShardRecovery>& found);
 
-// Decides whether the logs or the RDB file are newer. A restored RDB file always replaces an implied AOF.
+// Decides whether the logs or the RDB file are newer. An RDB file that was put there after a clean stop always
+// replaces an implied AOF. Fails if one of the two may have been restored and the other would win.
 // `shards` is the content of the logs, if they have been read.
 // Changes nothing. Fails if the RDB file may be newer but cannot be read.
 absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log,

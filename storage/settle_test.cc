@@ -333,7 +333,7 @@ TEST(ImpliedAof, L12_AnInterruptedSaveIsNeverTakenForARestore) {
   PowerCuts cuts(&fs);
   Save(&data);
   std::vector<Disk> disks = cuts.End();
-  for (const Disk& disk : disks) EXPECT_EQ(*KnownSnapshots(Implied(disk.get())).Origin(0, 0), SnapshotOrigin::kOwn);
+  for (const Disk& disk : disks) EXPECT_TRUE(KnownSnapshots(Implied(disk.get())).Find()->listed);
   ExpectAfterEveryCut(std::move(disks), data.Read());
 }
 
@@ -350,6 +350,7 @@ TEST(ImpliedAof, L12_AnInterruptedRestoreIsCompleted) {
     Fill(&data, "mistake");
     Save(&data);
   }
+  ASSERT_TRUE((*DataSet::Open(Implied(&fs)))->CloseForShutdown().ok());
   Put(&fs, backup);
   PowerCuts cuts(&fs);
   { const ServedData data(Implied(&fs)); }

@@ -5,7 +5,9 @@
 
 #include "node/config/check.h"
 #include "node/config/start.h"
+#include "node/config/text.h"
 #include "storage/base/file.h"
+#include "storage/base/runbook.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/ownership.h"
 
@@ -27,7 +29,36 @@ bool HasLiveAof(const Config& config) {
   return OwnsAofDirectory(config) && manifest.ok() && manifest->has_value() && (*manifest)->off == 0;
 }
 
+// A copy of the directory has another path, so its AOF has no owner yet.
+std::string PlaceOfServer(const Config& config) {
+  std::error_code unknown;
+  return Cat(std::filesystem::canonical(DataSetOptionsOf(config).dir, unknown).string(), "\t");
+}
+
+std::string NameOfServer(const Config& config) {
+  const auto port = config.port != 0 ? config.port : config.tls_port;
+  return Cat(PlaceOfServer(config), port != 0 ? "port " + std::to_string(port) : "unixsocket " + config.unixsocket);
+}
+
 }  // namespace
+
+bool IsTransient(const Config& config) { return !config.appendonly && EffectiveSave(config).empty(); }
+
+void RecordAsAofOwner(const Config& config) { storage::RecordAofOwner(DataSetOptionsOf(config), NameOfServer(config)); }
+
+absl::Status CheckImpliedAof(const Config& config) {
+  if (!config.aof_implied) return absl::OkStatus();
+  const storage::DataSetOptions options = DataSetOptionsOf(config);
+  if (!HasAofDirectory(config)) return storage::CheckNoAofLeftBehind(options);
+  // A server without save points has an AOF only because it has found one.
+  if (ModeOf(config).needs_aof || !EffectiveSave(config).empty()) return absl::OkStatus();
+  const std::string owner = storage::LastAofServer(options), place = PlaceOfServer(config);
+  if (!owner.starts_with(place) || owner == NameOfServer(config)) return absl::OkStatus();
+  return absl::FailedPreconditionError(Cat(storage::AppendDir(options), ": was written by a server with ",
+                                           owner.substr(place.size()),
+                                           "; set another dbfilename, or if that was this server, set appendonly yes",
+                                           storage::SeeRunbook("folder-in-use")));
+}
 
 void ApplyAofDefaults(const DirectiveSet& given, Config* config) {
   Config named = *config;

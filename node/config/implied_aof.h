@@ -12,6 +12,14 @@ namespace skein::node {
 // Sets appendonly and appenddirname, unless they are in `given`. Reads the data directory, and changes no file.
 void ApplyAofDefaults(const DirectiveSet& given, Config* config);
 
+// Fails if the implied AOF may be that of another server, or if this server's may be there under another name.
+absl::Status CheckImpliedAof(const Config& config);
+// Records this server as the owner of its AOF, whose lock it must hold.
+void RecordAsAofOwner(const Config& config);
+
+// Whether the node has neither an AOF nor save points.
+bool IsTransient(const Config& config);
+
 // Whether `error` says that the disk has no room for the first AOF, which neither the user nor the commit mode
 // requires.
 bool MayStartWithoutAof(const Config& config, const storage::DataSetOptions& options, const absl::Status& error);

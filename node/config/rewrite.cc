@@ -32,6 +32,11 @@ bool SameFolder(const std::string& a, const std::string& b) {
   return stat(a.c_str(), &x) == 0 && stat(b.c_str(), &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
+// Redis refuses an empty replicaof, so a primary has no such line unless it must override an included file.
+bool ClearsReplicaof(const Directive& d, const Config& config) {
+  return d.name == "replicaof" && config.replicaof.empty();
+}
+
 // Whether these lines alone give the directive the value that it has.
 bool SaysTheSame(const Directive& d, const std::vector<std::string_view>& lines, const Config& config) {
   Config said;
@@ -62,7 +67,9 @@ absl::Status AddMissing(const std::string& name, const Config& config, std::stri
     const bool newly_set = IsUnset(d, said) && !IsUnset(d, config);
     if (DirectiveValue(d, said) == DirectiveValue(d, config) && !newly_set) continue;
     if (d.name == "dir" && SameFolder(said.dir, config.dir)) continue;  // it was made absolute at start
-    for (const std::string& line : DirectiveLines(d, config)) Append(&added, line, "\n");
+    for (const std::string& line :
+         ClearsReplicaof(d, config) ? std::vector<std::string>{"replicaof no one"} : DirectiveLines(d, config))
+      Append(&added, line, "\n");
   }
   if (added.empty()) return absl::OkStatus();
   if (!text->empty() && text->back() != '\n') *text += '\n';
@@ -95,6 +102,7 @@ absl::StatusOr<std::string> RewriteText(std::string_view old_text, const std::st
       Append(&text, line, "\n");
     } else if (!written[d]) {
       written[d] = true;
+      if (ClearsReplicaof(*d, config)) continue;
       for (const std::string& fresh : DirectiveLines(*d, config)) Append(&text, fresh, "\n");
     }
   }

@@ -12,11 +12,13 @@
 #include "bus/runtime/seeds.h"
 #include "bus/tls/validity.h"
 #include "node/config/check.h"
+#include "node/config/implied_aof.h"
 #include "node/config/peer_certificates.h"
 #include "node/config/saved_role.h"
 #include "node/config/text.h"
 #include "node/util/version.h"
 #include "storage/base/limits.h"
+#include "storage/base/runbook.h"
 #include "storage/folder/layout.h"
 
 namespace skein::node {
@@ -237,6 +239,7 @@ absl::StatusOr<UnixSocketOptions> UnixSocketOptionsOf(const Config& config) {
 absl::Status CheckBeforeOpening(const Config& config) {
   if (absl::Status status = CheckCombinations(config); !status.ok()) return status;
   if (absl::Status status = CheckSavedRole(config); !status.ok()) return status;
+  if (absl::Status status = CheckImpliedAof(config); !status.ok()) return status;
   if (absl::Status status = CheckWritable(config, "logfile", config.logfile); !status.ok()) return status;
   if (absl::Status status = UnixSocketOptionsOf(config).status(); !status.ok()) return status;
   if (absl::Status status = TlsContextOf(config).status(); !status.ok()) return status;
@@ -246,8 +249,15 @@ absl::Status CheckBeforeOpening(const Config& config) {
 
 absl::Status CheckAll(const Config& config, ImportCommand import, std::vector<std::string>* warnings) {
   if (absl::Status status = CheckBeforeOpening(config); !status.ok()) return status;
-  const storage::DataSetOptions options = DataSetOptionsOf(config, import);
+  storage::DataSetOptions options = DataSetOptionsOf(config, import);
   if (!storage::FileSystemOf(options)->IsLocked(storage::LockPath(options)).value_or(false)) {
+    if (const absl::Status room = CheckRoomForFirstAof(config); MayStartWithoutAof(config, options, room)) {
+      if (warnings != nullptr) {
+        warnings->push_back(
+            Cat(std::string(room.message()), "; this node would run without an AOF", storage::SeeRunbook("disk-full")));
+      }
+      options.append_only = options.aof_implied = false;
+    }
     return storage::DataSet::Check(options);
   }
   // The logs of a running node change, and loading them would double its memory. Its manifest is replaced atomically.

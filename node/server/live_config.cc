@@ -10,6 +10,7 @@
 #include "node/config/check.h"
 #include "node/config/default_maxmemory.h"
 #include "node/config/directives.h"
+#include "node/config/implied_aof.h"
 #include "node/config/peer_certificates.h"
 #include "node/config/secret_warnings.h"
 #include "node/config/start.h"
@@ -299,7 +300,7 @@ void LiveConfig::Apply(const Prepared& change) {
   snapshot_ = SnapshotClaimOf(*next);
   if (const storage::DataSet* const data = hooks_.data();
       next->dbfilename != before->dbfilename && data != nullptr && data->lock() != nullptr) {
-    storage::RecordAofOwner(DataSetOptionsOf(*next));
+    RecordAsAofOwner(*next);
   }
   if (change.moves_sockets) {
     hooks_.rebound();
@@ -390,7 +391,7 @@ void LiveConfig::SetAndSwitchAof(const ConfigPairs& pairs, const Done& done) {
   const auto ended = [this](const absl::Status& status) {
     if (!status.ok()) return OnAofFailed(status);
     LOG(INFO) << "appendonly is yes: the AOF is now active";
-    storage::RecordAofOwner(DataSetOptionsOf(*config()));
+    RecordAsAofOwner(*config());
     hooks_.aof_active();
     LOG(WARNING) << "run CONFIG REWRITE to save this setting. A restart with appendonly no would disable the AOF again";
   };

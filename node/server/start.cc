@@ -23,7 +23,6 @@
 #include "node/server/http_endpoints.h"
 #include "node/server/node_impl.h"
 #include "node/server/primary_graphs.h"
-#include "storage/folder/ownership.h"
 #include "storage/import/import.h"
 #include "storage/rdb/stored_definitions.h"
 
@@ -134,7 +133,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
     data = options_.open_data(without);
   }
   if (!data.ok()) return data.status();
-  if ((*data)->lock() != nullptr) storage::RecordAofOwner(options);
+  if ((*data)->lock() != nullptr) RecordAsAofOwner(*config());
   const bool has_keys = HasKeys(**data);
   const storage::StoredDefinitions& definitions = (*data)->shard(storage::kLibraryShard).definitions();
   startup_.set_loaded_keys(has_keys || (Unsharded(*config()) && !definitions.empty()));

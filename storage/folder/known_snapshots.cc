@@ -2,18 +2,21 @@
 
 #include <algorithm>
 #include <memory>
-#include <string_view>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "storage/folder/layout.h"
+#include "storage/folder/ownership.h"
 #include "storage/log/record.h"
 
 namespace skein::storage {
 namespace {
 
-constexpr std::string_view kKnownSnapshotsHeader = "skein-snapshots 1 ";
-constexpr UnixMillis kFileTimeToleranceMs = 1000;
+constexpr char kKnownSnapshotsHeader[] = "skein-snapshots 1", kStoppedWord[] = "stopped ";
+constexpr uint64_t kMaxSnapshotRecordBytes = 4096;
 
 // Returns the line of a file in the list, or an empty string if the file is missing. The start of an RDB file has the
 // time of the save, and its end has the checksum of all data.
@@ -34,14 +37,6 @@ absl::StatusOr<std::string> SnapshotLine(FileSystem* fs, const std::string& path
 
 bool ListsSnapshot(const std::string& list, const std::string& line) { return list.find("\n" + line) != list.npos; }
 
-// Whether a list that was modified at that time is the file that the node wrote, or a copy that has kept its time.
-bool HasOriginalTime(const std::string& list, UnixMillis modified) {
-  const size_t start = kKnownSnapshotsHeader.size();
-  UnixMillis written = 0;
-  return absl::SimpleAtoi(list.substr(start, list.find('\n') - start), &written) &&
-         written > modified - kFileTimeToleranceMs && written < modified + kFileTimeToleranceMs;
-}
-
 }  // namespace
 
 KnownSnapshots::KnownSnapshots(FileSystem* fs, const std::string& dir, const std::string& aof_dir,
@@ -54,46 +49,68 @@ KnownSnapshots::KnownSnapshots(const DataSetOptions& options)
     : KnownSnapshots(FileSystemOf(options), options.dir, AppendDir(options), options.save.rdb_name) {}
 
 absl::StatusOr<std::string> KnownSnapshots::Read() const {
-  constexpr uint64_t kMaxListBytes = 4096;
   if (list_path_.empty() || !fs_->Exists(list_path_).value_or(false)) return std::string();
-  absl::StatusOr<std::string> text = fs_->ReadFile(list_path_, kMaxListBytes);
+  absl::StatusOr<std::string> text = fs_->ReadFile(list_path_, kMaxSnapshotRecordBytes);
   return text.ok() && !text->starts_with(kKnownSnapshotsHeader) ? std::string() : text;
 }
 
 absl::Status KnownSnapshots::Write(const std::string& lines) const {
   // A crash may have left the last rename of the RDB file unsynced, and the predecessor must be listed until then.
   if (absl::Status status = fs_->SyncDir(DirName(rdb_path_)); !status.ok()) return status;
-  return fs_->ReplaceFile(list_path_, absl::StrCat(std::string(kKnownSnapshotsHeader), WallClock(), "\n", lines));
+  return fs_->ReplaceFile(list_path_, absl::StrCat(kKnownSnapshotsHeader, "\n", lines));
 }
 
-absl::StatusOr<SnapshotOrigin> KnownSnapshots::Origin(UnixMillis last_write, UnixMillis saved) const {
-  const absl::StatusOr<std::string> list = Read();
-  if (!list.ok()) return list.status();
-  if (list->empty()) return SnapshotOrigin::kUntracked;
+absl::Status KnownSnapshots::Record(const std::string& more) const {
   const absl::StatusOr<std::string> line = SnapshotLine(fs_, rdb_path_);
   if (!line.ok()) return line.status();
-  if (line->empty()) return SnapshotOrigin::kUntracked;
-  const UnixMillis listed = fs_->ModifiedAt(list_path_), modified = fs_->ModifiedAt(rdb_path_);
-  // If the list has been copied without its time, so has the RDB file.
-  const bool times_kept = listed == 0 || HasOriginalTime(*list, listed);
-  const bool rewritten = times_kept && modified > listed && modified >= last_write;
-  const UnixMillis changed = fs_->ChangedAt(rdb_path_);
-  // The latest snapshot may have been put back. A modification time can also have been in the future from the start.
-  if (ListsSnapshot(*list, *line))
-    return rewritten && modified <= changed ? SnapshotOrigin::kDoubtful : SnapshotOrigin::kOwn;
-  // An older snapshot may have been restored while the node was running.
-  if (changed != 0 && changed < last_write)
-    return saved + kFileTimeToleranceMs > listed ? SnapshotOrigin::kStray : SnapshotOrigin::kDoubtful;
-  const bool list_untouched = times_kept && fs_->ChangedAt(list_path_) < listed + kFileTimeToleranceMs;
-  return rewritten || list_untouched ? SnapshotOrigin::kRestored : SnapshotOrigin::kDoubtful;
+  if (absl::Status status = Write(*line + more); !status.ok() || line->empty()) return status;
+  // A note that is lost or torn matches no file, and the list then decides alone.
+  const std::string note = absl::StrCat(*line, fs_->ModifiedAt(rdb_path_), "\n", fs_->ModifiedAt(list_path_));
+  const auto file = fs_->Open(SnapshotClaim::LockOf(rdb_path_), FileSystem::Mode::kReplace);
+  if (file.ok()) (*file)->WriteAt(0, note).IgnoreError();
+  return absl::OkStatus();
+}
+
+absl::StatusOr<SnapshotFacts> KnownSnapshots::Find() const {
+  const absl::StatusOr<std::string> list = Read();
+  if (!list.ok()) return list.status();
+  SnapshotFacts facts{.tracked = !list->empty()};
+  if (const size_t at = list->find(kStoppedWord); at != list->npos) {
+    if (Lsn sum = 0; absl::SimpleAtoi(list->substr(at + sizeof kStoppedWord - 1), &sum)) facts.stopped_at = sum;
+  }
+  if (rdb_path_.empty()) return facts;
+  const std::string note = fs_->ReadFile(SnapshotClaim::LockOf(rdb_path_), kMaxSnapshotRecordBytes).value_or("");
+  if (list->empty() && note.empty()) return facts;
+  const absl::StatusOr<std::string> line = SnapshotLine(fs_, rdb_path_);
+  if (!line.ok()) return line.status();
+  if (line->empty()) return facts;
+  facts.listed = ListsSnapshot(*list, *line);
+  facts.foreign = facts.tracked && !facts.listed;
+  facts.noted = note.starts_with(*line);
+  // The two times only identify versions of their files. A copy of the directory changes both or neither.
+  const std::vector<std::string> noted = absl::StrSplit(note, '\n');
+  UnixMillis rdb_time = 0;
+  facts.put_back = facts.listed && facts.noted && noted.size() == 3 && absl::SimpleAtoi(noted[1], &rdb_time) &&
+                   fs_->ModifiedAt(rdb_path_) > rdb_time && absl::StrCat(fs_->ModifiedAt(list_path_)) == noted[2];
+  return facts;
 }
 
 absl::Status KnownSnapshots::Adopt(bool create) const {
   if (list_path_.empty() || !fs_->Exists(DirName(list_path_)).value_or(false)) return absl::OkStatus();
   const absl::StatusOr<std::string> list = Read();
-  if (!list.ok() || (list->empty() && !create)) return list.status();
+  return !list.ok() || (list->empty() && !create) ? list.status() : Record("");
+}
+
+absl::Status KnownSnapshots::Prepare() const {
+  if (list_path_.empty()) return absl::OkStatus();
   const absl::StatusOr<std::string> line = SnapshotLine(fs_, rdb_path_);
   return line.ok() ? Write(*line) : line.status();
+}
+
+absl::Status KnownSnapshots::NoteStop(Lsn sum_of_ends) const {
+  const absl::StatusOr<SnapshotFacts> facts = Find();
+  if (!facts.ok() || !facts->tracked || facts->foreign || facts->put_back) return facts.status();
+  return Record(absl::StrCat(kStoppedWord, sum_of_ends, "\n"));
 }
 
 absl::Status KnownSnapshots::Expect(const std::string& next) const {

@@ -10,6 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "glog/logging.h"
 #include "storage/base/runbook.h"
+#include "storage/folder/known_snapshots.h"
 #include "storage/folder/layout.h"
 
 namespace skein::storage {
@@ -20,20 +21,44 @@ struct ProcessClaims {
   std::map<std::pair<FileSystem*, std::string>, std::weak_ptr<SnapshotClaim>> by_path ABSL_GUARDED_BY(mutex);
 };
 
-std::string LockOf(const std::string& path) { return path + ".lock"; }
-
 absl::Status SnapshotInUse(const std::string& path) {
-  return absl::FailedPreconditionError(path + ": is in use by another process (it holds " + LockOf(path) +
-                                       "); stop that process, or choose another dir or dbfilename" +
-                                       SeeRunbook("folder-in-use"));
+  return absl::FailedPreconditionError(
+      path + ": is in use by another process (it holds " + SnapshotClaim::LockOf(path) +
+      "); stop that process, or choose another dir or dbfilename" + SeeRunbook("folder-in-use"));
 }
 
 constexpr size_t kMaxOwnerNames = 8;
 
-// The first name is the oldest.
-std::vector<std::string> RecordedAofOwner(const DataSetOptions& options) {
+constexpr char kServerMark = '/';  // No dbfilename contains it.
+
+struct AofOwner {
+  std::vector<std::string> names;  // The first is the oldest.
+  std::string server;
+};
+
+AofOwner RecordedAofOwner(const DataSetOptions& options) {
   const std::string text = FileSystemOf(options)->ReadFile(LockPath(options), kMaxOwnerNames * PATH_MAX).value_or("");
-  return absl::StrSplit(text, '\n', absl::SkipEmpty());
+  AofOwner owner{absl::StrSplit(text, '\n', absl::SkipEmpty()), ""};
+  if (!owner.names.empty() && owner.names.back().starts_with(kServerMark)) {
+    owner.server = owner.names.back().substr(1);
+    owner.names.pop_back();
+  }
+  return owner;
+}
+
+// Whether the server that wrote this AOF under these names has ended without a clean stop, and has not started again.
+bool IsAbandonedAof(DataSetOptions aof, const std::vector<std::string>& names) {
+  const std::optional<Manifest> manifest = ReadManifest(AppendDir(aof), aof).value_or(std::nullopt);
+  if (!manifest.has_value() || manifest->off != 0 || !CheckLock(aof).ok()) return false;
+  bool tracked = false;
+  for (const std::string& name : names) {
+    aof.save.rdb_name = name;
+    const SnapshotFacts facts = KnownSnapshots(aof).Find().value_or(SnapshotFacts());
+    if (facts.stopped_at.has_value() || !SnapshotClaim::CheckFree(FileSystemOf(aof), JoinPath(aof.dir, name)).ok())
+      return false;
+    tracked |= facts.tracked;
+  }
+  return tracked;
 }
 
 std::string PathOfOwner(const DataSetOptions& options, std::string_view name, std::string owner,
@@ -44,7 +69,8 @@ std::string PathOfOwner(const DataSetOptions& options, std::string_view name, st
   std::string own = JoinPath(options.dir, owner + "." + std::string(name));
   const auto exists = [fs = FileSystemOf(options)](const std::string& path) { return fs->Exists(path).value_or(true); };
   // Releases before 0.6.0 always used the plain name. Such a file stays in use, unless it has a rightful owner here.
-  const bool inherited = !exists(own) && exists(plain) && !exists(LockOf(JoinPath(options.dir, default_owner)));
+  const bool inherited =
+      !exists(own) && exists(plain) && !exists(SnapshotClaim::LockOf(JoinPath(options.dir, default_owner)));
   return inherited ? plain : own;
 }
 
@@ -75,12 +101,14 @@ absl::Status SnapshotClaim::Take() {
   return absl::OkStatus();
 }
 
-void RecordAofOwner(const DataSetOptions& options) {
-  std::vector<std::string> names = RecordedAofOwner(options);
-  if (std::ranges::count(names, options.save.rdb_name) != 0) return;
+void RecordAofOwner(const DataSetOptions& options, const std::string& server) {
+  auto [names, recorded_server] = RecordedAofOwner(options);
+  const bool known = std::ranges::count(names, options.save.rdb_name) != 0;
+  if (known && recorded_server == server) return;
   // The first name stays, because it is probably the one in the configuration file.
-  if (names.size() >= kMaxOwnerNames) names.erase(names.begin() + 1);
-  names.push_back(options.save.rdb_name);
+  if (!known && names.size() >= kMaxOwnerNames) names.erase(names.begin() + 1);
+  if (!known) names.push_back(options.save.rdb_name);
+  names.push_back(kServerMark + server);
   // The file is written in place, because a new file would not be locked.
   const absl::StatusOr<std::unique_ptr<File>> file =
       FileSystemOf(options)->Open(LockPath(options), FileSystem::Mode::kReplace);
@@ -89,8 +117,27 @@ void RecordAofOwner(const DataSetOptions& options) {
   LOG_IF(WARNING, !status.ok()) << "cannot record the owner of the AOF: " << status.message();
 }
 
+std::string LastAofServer(const DataSetOptions& options) { return RecordedAofOwner(options).server; }
+
+absl::Status CheckNoAofLeftBehind(const DataSetOptions& options) {
+  const std::vector<std::string> files = FileSystemOf(options)->List(options.dir).value_or(std::vector<std::string>());
+  DataSetOptions other = options;
+  for (const std::string& file : files) {
+    if (file == options.append_dir || !std::ranges::binary_search(files, file + ".lock")) continue;
+    other.append_dir = file;
+    const std::vector<std::string> names = RecordedAofOwner(other).names;
+    if (!IsAbandonedAof(other, names)) continue;
+    return absl::FailedPreconditionError(
+        AppendDir(other) + ": may have writes that a server with dbfilename " + names.front() +
+        " has not saved; if that was this server, start and stop it with its previous file names and then rename its "
+        "snapshot, and otherwise start that server first" +
+        SeeRunbook("folder-in-use"));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckAofOwner(const DataSetOptions& options) {
-  const std::vector<std::string> names = RecordedAofOwner(options);
+  const std::vector<std::string> names = RecordedAofOwner(options).names;
   if (names.empty() || std::ranges::count(names, options.save.rdb_name) != 0 ||
       !FileSystemOf(options)->Exists(AppendDir(options)).value_or(true)) {
     return absl::OkStatus();

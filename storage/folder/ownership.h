@@ -19,6 +19,7 @@ class SnapshotClaim {
  public:
   // The process has one object for each path, so a running save and the configuration share the lock.
   static std::shared_ptr<SnapshotClaim> Of(FileSystem* fs, const std::string& path);
+  static std::string LockOf(const std::string& path) { return path + ".lock"; }
   // Fails if a process holds the claim. Changes nothing.
   static absl::Status CheckFree(FileSystem* fs, const std::string& path);
 
@@ -36,7 +37,13 @@ class SnapshotClaim {
 
 // Records in the AOF's lock file that the AOF belongs to the server with this dbfilename. The file keeps a few earlier
 // names, because a running server can change its name without saving that change. Needs the AOF's lock.
-void RecordAofOwner(const DataSetOptions& options);
+// `server` is one line that tells apart servers with the same dbfilename.
+void RecordAofOwner(const DataSetOptions& options, const std::string& server);
+// The `server` that was recorded last, or an empty string.
+std::string LastAofServer(const DataSetOptions& options);
+// Fails if options.dir has an AOF under another name whose server has crashed and is not running. Call it before the
+// first AOF is created, because that server may be this one with other file names.
+absl::Status CheckNoAofLeftBehind(const DataSetOptions& options);
 // Fails if an AOF exists that a server with another dbfilename has written.
 absl::Status CheckAofOwner(const DataSetOptions& options);
 

@@ -390,7 +390,7 @@ absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::un
   layout.compress = options.save.compress;
   layout.positions = positions;
   absl::Status made = positions.empty() ? absl::OkStatus() : MarkOutdated(fs, fresh, positions);
-  if (made.ok()) made = KnownSnapshots(fs, options.dir, fresh, options.save.rdb_name).Adopt(options.aof_implied);
+  if (made.ok() && options.aof_implied) made = KnownSnapshots(fs, options.dir, fresh, options.save.rdb_name).Prepare();
   if (made.ok()) made = WriteLayout(fs, fresh, shards, layout).status();
   if (absl::IsResourceExhausted(made)) RemoveAside(fs, fresh).IgnoreError();  // The node may start without an AOF.
   if (!made.ok()) return made;

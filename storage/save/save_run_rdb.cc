@@ -112,7 +112,7 @@ absl::Status SaveRun::FinishRdb() {
   KillPoint("rdb.renamed");
   if (absl::Status status = env_.fs->SyncDir(RdbDir()); !status.ok()) return status;
   KillPoint("rdb.folder-synced");
-  return known.Adopt(plan_.options.aof_implied);
+  return known.Adopt(/*create=*/plan_.options.aof_implied || env_.logs != nullptr);
 }
 
 void SaveRun::StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan) {

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from conftest import skein_only
-from support import harness, redis_primary
+from support import harness, redis_primary, runbooks
 from support.lost_data import KEYS, await_following, await_status, write
 from support.replicas import caught_up
 from support.waits import await_that
@@ -39,6 +39,13 @@ def set_aside(node: harness.Node) -> list[str]:
 def check_config(node: harness.Node) -> tuple[int, str]:
     done = harness.run([*node.command(), "--check-config"], check=False)
     return done.returncode, done.stdout
+
+
+def refusal(node: harness.Node) -> str:
+    code, said = check_config(node)
+    assert code == 2 and harness.run(node.command(), check=False).returncode == 2
+    assert runbooks.Page("folder-in-use").quotes(said.splitlines()[-1])
+    return said
 
 
 @pytest.mark.core
@@ -125,39 +132,81 @@ def test_a_copy_of_the_latest_snapshot_needs_a_decision(make_node: Make, moved: 
     assert not set_aside(node) and follow_advice(node, moved).call("DBSIZE") == keys
 
 
-def await_old_list(folder: pathlib.Path) -> None:
-    """A change to the list of known snapshots is recognized only if it comes at least a second after its writing."""
-    listed = (folder / "appendonlydir" / "dump.rdb.checksums").stat().st_mtime
-    await_that(lambda: time.time() > listed + 1.1)
-
-
 def test_a_restore_that_is_followed_by_writes_needs_a_decision(make_node: Make) -> None:
     node = unset(make_node).start()
     write(node)
     node.call("SAVE")
     backup = (node.folder / "dump.rdb").read_bytes()
-    await_old_list(node.folder)
     node.call("FLUSHDB")
     node.call("SAVE")
     (node.folder / "dump.rdb").write_bytes(backup)
-    await_later_file_time(node)
     write(node, 1, "later")
     node.kill()
     assert follow_advice(node, "appendonlydir").call("DBSIZE") == KEYS
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("chmod", [False, True])
-def test_a_backup_into_the_directory_is_not_a_restore(make_node: Make, chmod: bool) -> None:
+def test_a_backup_into_the_directory_does_not_replace_later_writes(make_node: Make, chmod: bool) -> None:
     node = unset(make_node).start()
     write(node)
     harness.run(["redis-cli", "-p", node.port, "--rdb", node.folder / "dump.rdb"])
-    await_later_file_time(node)
     write(node, KEYS, "later")
     node.kill()
     if chmod:
-        await_old_list(node.folder)
+        await_later_file_time(node)
+        (node.folder / "dump.rdb").chmod(0o640)
+    assert follow_advice(node, "dump.rdb").call("DBSIZE") == 2 * KEYS
+
+
+def handle_directory(node: harness.Node, how: str) -> None:
+    """Gives the files new times, in an order that makes dump.rdb the newest."""
+    await_later_file_time(node)
+    if how == "chmod":
         harness.run(["chmod", "-R", "g+r", node.folder])
-    assert (follow_advice(node, "dump.rdb") if chmod else node.start()).call("DBSIZE") == 2 * KEYS
+        return
+    for path in [*node.folder.glob("appendonlydir/**/*"), *node.folder.glob("*.lock"), node.folder / "dump.rdb"]:
+        if path.name == "dump.rdb":
+            await_later_file_time(node)
+        path.touch()
+
+
+@pytest.mark.parametrize("how", ["chmod", "copy"])
+def test_file_times_do_not_change_what_is_loaded(make_node: Make, how: str) -> None:
+    node = unset(make_node).start()
+    write(node)
+    node.call("SAVE")
+    backup = (node.folder / "dump.rdb").read_bytes()
+    write(node, KEYS, "later")
+    node.kill()
+    handle_directory(node, how)
+    assert node.start().call("DBSIZE") == 2 * KEYS and node.terminate() == 0
+    (node.folder / "dump.rdb").write_bytes(backup)
+    listed = (node.folder / "appendonlydir" / "dump.rdb.checksums").stat().st_mtime
+    await_that(lambda: time.time() > listed + 1.1)
+    handle_directory(node, how)
+    assert node.start().call("DBSIZE") == KEYS
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("directives", [{}, {"appendonly": "yes", "save": "900 1"}], ids=["implied", "explicit"])
+@pytest.mark.parametrize("running", [False, True])
+def test_a_restored_aof_does_not_lose_to_a_newer_snapshot(make_node: Make, tmp_path: pathlib.Path,
+                                                          directives: dict[str, str], running: bool) -> None:
+    node = unset(make_node, **directives).start()
+    write(node)
+    if not running:
+        assert node.terminate() == 0
+    shutil.copytree(node.folder / "appendonlydir", tmp_path / "backup")
+    if not running:
+        node.start()
+        second = int(time.time())
+        await_that(lambda: int(time.time()) > second)  # A snapshot has its time in seconds.
+    node.call("FLUSHDB")
+    assert node.terminate() == 0
+    shutil.rmtree(node.folder / "appendonlydir")
+    (tmp_path / "backup").rename(node.folder / "appendonlydir")
+    assert follow_advice(node, "dump.rdb").call("DBSIZE") == KEYS
 
 
 @pytest.mark.parametrize("copy", [shutil.copy, shutil.copy2], ids=["new-times", "same-times"])
@@ -170,7 +219,6 @@ def test_a_backup_of_both_files_is_restored_whole(make_node: Make, tmp_path: pat
     node.start().call("FLUSHDB")
     assert node.terminate() == 0
     shutil.rmtree(node.folder / "appendonlydir")
-    await_old_list(backup)
     shutil.copytree(backup / "appendonlydir", node.folder / "appendonlydir", copy_function=copy)
     await_later_file_time(node)
     copy(backup / "dump.rdb", node.folder)
@@ -315,6 +363,45 @@ def test_servers_with_their_own_dbfilename_share_a_directory(make_node: Make) ->
     assert [node.start().call("DBSIZE") for node in reversed(nodes)] == [3, 2, 1]
 
 
+@pytest.mark.core
+@pytest.mark.parametrize("old, new", [("dump.rdb", "a.rdb"), ("a.rdb", "b.rdb"), ("a.rdb", "dump.rdb")])
+def test_another_dbfilename_does_not_leave_the_writes_behind(make_node: Make, old: str, new: str) -> None:
+    node = unset(make_node, dbfilename=old).start()
+    write(node)
+    node.kill()
+    node.directives["dbfilename"] = new
+    assert "start and stop it with its previous file names" in refusal(node)
+    node.directives["dbfilename"] = old
+    assert node.start().terminate() == 0
+    (node.folder / old).rename(node.folder / new)
+    node.directives["dbfilename"] = new
+    assert node.start().call("DBSIZE") == KEYS
+
+
+@pytest.mark.core
+def test_a_cache_does_not_take_over_the_aof_of_another_server(make_node: Make) -> None:
+    owner = unset(make_node).start()
+    write(owner)
+    owner.kill()
+    cache = unset(make_node, save="", dir=str(owner.folder))
+    assert "was written by a server with port %d; set another dbfilename" % owner.port in refusal(cache)
+    cache.directives["dbfilename"] = "cache.rdb"
+    assert cache.start().call("DBSIZE") == 0 and owner.start().call("DBSIZE") == KEYS
+
+
+@pytest.mark.parametrize("included", [False, True])
+def test_config_rewrite_leaves_no_empty_replicaof(make_node: Make, included: bool) -> None:
+    node = unset(make_node)
+    file, line = node.folder / "skein.conf", "replicaof 127.0.0.1 %d\n" % harness.free_port()
+    (node.folder / "more.conf").write_text(line)
+    file.write_text("include %s\n" % (node.folder / "more.conf") if included else line)
+    node.wrapper = ["sh", "-c", 'exec "$0" skein.conf "$@"']
+    node.start().call("REPLICAOF", "NO", "ONE")
+    node.call("CONFIG", "REWRITE")
+    lines = [line for line in file.read_text().splitlines() if line.startswith("replicaof")]
+    assert lines == (["replicaof no one"] if included else [])
+
+
 def test_config_rewrite_saves_only_a_chosen_setting(make_node: Make) -> None:
     node = unset(make_node)
     file = node.folder / "skein.conf"
@@ -351,6 +438,8 @@ def test_a_node_without_room_for_its_first_aof_starts_and_says_so(make_node: Mak
     assert node.terminate() == 0
     (small_disk / "filler").write_bytes(bytes(10 << 20))
     del node.directives["appendonly"]
+    code, said = check_config(node)
+    assert code == 0 and "would run without an AOF" in said
     assert setting(node.start(), "appendonly") == "no" and node.call("DBSIZE") == 1
     assert node.call("SAVE") == b"OK"
     advice = "CONFIG SET appendonly yes"
