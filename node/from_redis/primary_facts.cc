@@ -34,6 +34,8 @@ PrimaryFacts FactsOfInfo(std::string_view info) {
     if (name == "loading") facts.loading = value == "1";
     if (name == "aof_enabled") facts.has_aof = value == "1";
     if (name == "role") facts.is_replica = value == "slave";
+    if (name == "master_link_status") facts.link_down = value != "up";
+    if (name == "repl_backlog_first_byte_offset") facts.backlog_start = LeadingNumber(value) - 1;
     if (name == "master_replid") facts.position.replid = value;
     if (name == "master_repl_offset") facts.position.offset = LeadingNumber(value);
     if (name == "master_replid2") facts.previous.replid = value;
@@ -61,10 +63,12 @@ std::optional<PrimaryFacts> ParseFacts(std::string_view* in) {
   if (next.text == "*2") {
     std::vector<std::string_view> save;
     if (!storage::TakeResp(&rest, &save)) return std::nullopt;
-    facts.transient = has_info && !facts.has_aof && save[1].empty();
+    if (!save[1].empty()) facts.transient = false;
+    if (save[1].empty() && has_info && !facts.is_replica) facts.transient = true;
   } else {
     rest.remove_prefix(next.size);
   }
+  if (facts.has_aof) facts.transient = false;
   *in = rest;
   return facts;
 }
@@ -83,20 +87,28 @@ bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy) {
   const auto shares = [&](const RedisPosition& other) {
     return !other.replid.empty() && other.replid == copy.position.replid;
   };
-  const auto reaches = [&](const RedisPosition& other) {
-    return shares(other) && other.offset >= copy.position.offset;
-  };
-  if (reaches(primary.position) || reaches(primary.previous)) return false;
-  const bool related = shares(primary.position) || shares(primary.previous);
+  // A server that has the same history as the copy has all of it, or is a replica that is about to.
+  if (shares(primary.position)) return false;
+  const bool related = shares(primary.previous);
+  if (related && copy.exact && primary.previous.offset >= copy.position.offset) return false;
   // Neither new keys nor new settings make up for a loss.
-  if (copy.refusing) return true;
-  if (copy.replaced) return !related && !primary.transient && copy.has_more_live_keys_than(2 * primary.keys);
-  if (copy.promoted) return true;
-  // An AOF does not record the replication offset, so only a gross loss can be recognized. Keys may have expired
-  // while the primary was down, and clients may have deleted a few since.
-  if (!primary.has_aof) return !primary.transient;
-  return related || 10 * primary.keys < 10 * primary.expiring_keys + 9 * copy.lasting_keys ||
-         copy.has_more_live_keys_than(2 * primary.keys);
+  if (copy.refusing || (copy.promoted && !copy.failed_over)) return true;
+  if (IsCache(primary, copy.transient)) return false;
+  if (related) {
+    // A failover may give up writes. Its backlog goes back before the new history, which that of a restart cannot.
+    const bool succeeded = primary.backlog_start >= 0 && primary.backlog_start < primary.previous.offset;
+    return !succeeded && !copy.failed_over;
+  }
+
+  // The IDs prove nothing. Offsets run on through failovers and expired backlogs, but a restart takes them back.
+  const int64_t offset = primary.is_replica ? primary.backlog_start : primary.position.offset;
+  const bool runs_on = offset > 0 && (copy.failed_over || (copy.exact && offset >= copy.latest_offset));
+  if (primary.run_id.empty()) return !runs_on;
+  // An AOF has no offset. A primary without one has restarted, and would have shown that it continues the history.
+  if (!copy.failed_over && !primary.has_aof && !(primary.is_replica && runs_on)) return true;
+  // Missing keys can still show a loss. Some may have expired or been deleted since.
+  const bool lacks_a_tenth = 10 * primary.keys < 10 * primary.expiring_keys + 9 * copy.lasting_keys;
+  return (lacks_a_tenth && !copy.failed_over) || copy.has_more_live_keys_than(2 * primary.keys);
 }
 
 }  // namespace skein::node

@@ -1,5 +1,5 @@
-// What a Redis or Valkey primary says about itself before PSYNC, and whether its data may replace the copy that this
-// node has from an earlier process at the same address. No I/O.
+// What a Redis or Valkey primary says about itself before PSYNC, and whether its data may replace this node's copy.
+// README.md has the rule. No I/O.
 #ifndef SKEIN_NODE_FROM_REDIS_PRIMARY_FACTS_H_
 #define SKEIN_NODE_FROM_REDIS_PRIMARY_FACTS_H_
 
@@ -19,9 +19,11 @@ struct PrimaryFacts {
   std::string run_id = {};
   RedisPosition position = {};
   RedisPosition previous = {};  // how far its data follows the history before its present one
+  int64_t backlog_start = -1;   // the offset after which its backlog begins; -1: it has none
   uint64_t keys = 0, expiring_keys = 0;
-  bool loading = false, has_aof = false, is_replica = false;
-  bool transient = false;  // it has neither an AOF nor save points
+  bool loading = false, has_aof = false, is_replica = false, link_down = false;
+  // Whether the top of the chain has neither an AOF nor save points. A replica that saves nothing leaves that open.
+  std::optional<bool> transient = {};
 };
 
 // The encoded commands that ask for the facts.
@@ -31,16 +33,22 @@ std::string FactsRequest();
 absl::StatusOr<std::optional<PrimaryFacts>> TakeFacts(std::string_view* in);
 
 struct CopyFacts {
-  RedisPosition position = {};  // unknown after a restart of this node
+  RedisPosition position = {};  // of the last write that is known
+  bool exact = false;           // The copy has no later write. After a crash, it may have.
+  int64_t latest_offset = 0;    // includes the primary's pings
   uint64_t lasting_keys = 0;    // those without a TTL
   bool refusing = false;        // an earlier attempt has found a loss
   bool promoted = false;        // this node has been a primary since it followed that one
-  // The primary has not restarted, but may have other data: Sentinel has promoted it, or it has synchronized itself.
-  bool replaced = false;
+  bool failed_over = false;     // Sentinel has chosen this primary
+  bool transient = false;       // this node has neither an AOF nor save points
   // Whether more than this many keys have not expired. It may have to scan them.
   std::function<bool(uint64_t)> has_more_live_keys_than = {};
 };
-// Whether a restarted or replaced primary may lack writes that the copy has.
+// Whether the data comes from a cache. One that does not say is taken to be configured like this node.
+inline bool IsCache(const PrimaryFacts& primary, bool own_transient) {
+  return primary.transient.value_or(own_transient);
+}
+// Whether the primary may lack writes that the copy has. Without INFO, `primary.position` is that of FULLRESYNC.
 bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy);
 
 }  // namespace skein::node

@@ -6,6 +6,7 @@
 #include "fmt/format.h"
 #include "glog/logging.h"
 #include "node/api/refusals.h"
+#include "node/config/implied_aof.h"
 #include "node/from_redis/handshake.h"
 #include "node/replication/loop_replication.h"
 #include "node/resp/client.h"
@@ -207,8 +208,8 @@ bool PsyncLink::ReadFacts() {
   if (!facts.ok() || !facts->has_value()) return false;
   socket_->Consume(socket_->input().size() - rest.size());
   facts_ = **std::move(facts);
-  if (facts_.loading) {
-    Fail(absl::UnavailableError("it is loading its data"));
+  if (facts_.loading || facts_.link_down) {
+    Fail(absl::UnavailableError(facts_.loading ? "it is loading its data" : "it has no link to its own primary"));
     return false;
   }
   // If possible, the decision precedes PSYNC, which makes the primary start a snapshot.
@@ -225,28 +226,34 @@ DataOrigin PsyncLink::Origin() const {
           .primary_id = primary_name_,
           .run_id = kRedisRunIdPrefix + (facts_.run_id.empty() ? announced_.replid : facts_.run_id),
           .history = log == nullptr ? std::vector<storage::Reign>() : log->history(),
-          .current_ms = loop().now_mono_ms(),
-          .superseded_reign = superseded_reign_};
+          .current_ms = loop().now_mono_ms()};
 }
 
 bool PsyncLink::Vet() {
   OriginBoard& origins = loop().copy().origins();
-  const DataOrigin own = origins.Of(0), offered = Origin();
-  const bool same_process = own.run_id == offered.run_id;
-  const CopyFacts copy{.position = position_,
-                       .lasting_keys = origins.lasting_keys(),
-                       .refusing = own.kept(),
-                       .promoted = own.promoted(),
-                       .replaced = own.failed_over || same_process,
-                       .has_more_live_keys_than = [this](uint64_t limit) {
-                         const ShardGuard guard(loop().locks(), &host(), ShardGuard::Mode::kWait);
-                         return !guard || HasMoreLiveKeysThan(*host().shard(), limit);
-                       }};
+  const DataOrigin own = origins.Of(0);
+  const storage::Log* const log = host().log();
+  if (facts_.run_id.empty()) facts_.position = announced_;
+  const CopyFacts copy{
+      .position = {own.redis.replid, own.redis.offset},
+      .exact = !own.redis.replid.empty() &&
+               (log == nullptr ? !own.from_file : PositionOfData({log->end(), log->history()}).end <= own.redis.lsn),
+      .latest_offset = std::max(own.redis.offset, position_.offset),
+      .lasting_keys = origins.lasting_keys(),
+      .refusing = own.kept(),
+      .promoted = own.promoted(),
+      .failed_over = own.failed_over,
+      .transient = IsTransient(loop().config()),
+      .has_more_live_keys_than = [this](uint64_t limit) {
+        const ShardGuard guard(loop().locks(), &host(), ShardGuard::Mode::kWait);
+        return !guard || HasMoreLiveKeysThan(*host().shard(), limit);
+      }};
+  // A primary loses data only with its process, but a replica also when it synchronizes.
+  const bool unchanged = own.run_id == Origin().run_id && !facts_.is_replica;
   Replacement relation = Replacement::kUnrelated;
   if (!announced_.replid.empty() && announced_.replid == position_.replid) {
     relation = Replacement::kSameData;
-  } else if (own.known() && !own.waived && (!same_process || facts_.is_replica) && !host().loading() &&
-             MayHaveLostWrites(facts_, copy)) {
+  } else if (own.known() && !own.waived && !unchanged && !host().loading() && MayHaveLostWrites(facts_, copy)) {
     relation = Replacement::kLastCopy;
   }
   const DiscardVerdict verdict = JudgeFullSync({relation, origins.has_keys(), /*shard_has_slots=*/true});
@@ -255,12 +262,7 @@ bool PsyncLink::Vet() {
     Fail(absl::FailedPreconditionError(std::string(verdict.refusal)));
     return false;
   }
-  if (announced_.replid.empty()) return true;
-  if (verdict.keep_files) loop().copy().file_keeper().Request();
-  // The RDB file begins a new history. This node's replicas may follow it if it continues the data that they have.
-  const bool continues = own.primary_id == primary_name_ && !own.waived && !own.may_be_unique() &&
-                         ((same_process && !facts_.is_replica) || facts_.transient);
-  superseded_reign_ = !continues ? "" : own.superseded_reign.empty() ? own.first_reign() : own.superseded_reign;
+  if (!announced_.replid.empty() && verdict.keep_files) loop().copy().file_keeper().Request();
   return true;
 }
 
@@ -334,7 +336,16 @@ void PsyncLink::BeginCommands() {
   reader_ = CommandReader();
   commands_since_ms_ = loop().now_mono_ms();
   status().heard_ms.store(commands_since_ms_);
-  loop().copy().origins().Set(0, Origin());
+  OriginBoard& origins = loop().copy().origins();
+  const bool by_process = !facts_.run_id.empty() && !facts_.is_replica;
+  const ChainSource source{IsCache(facts_, IsTransient(loop().config())),
+                           by_process ? facts_.run_id : position_.replid};
+  // Replicas learn the source in their handshake.
+  if (const std::string former = origins.Of(0).source.redis_id; !former.empty() && former != source.redis_id)
+    loop().CloseSenders(0, "this node's primary has changed");
+  origins.NoteOffer(source);
+  origins.Set(0, Origin());
+  PublishMark();
   PublishInfo();
   Acknowledge();
   callbacks_.state(FlowState::kConnected);
@@ -367,8 +378,15 @@ void PsyncLink::ApplyCommands() {
     position_.offset += static_cast<int64_t>(*size);
     db_ = applier_->db();
   }
+  // Pings advance the offset too, but a primary that lacks only those has lost nothing.
+  if (host().log() == nullptr || host().log()->end() != marked_lsn_) PublishMark();
   PublishInfo();
   if (applier_ && applier_->TakeAckRequest()) Acknowledge();
+}
+
+void PsyncLink::PublishMark() {
+  marked_lsn_ = host().log() == nullptr ? 0 : host().log()->end();
+  loop().copy().origins().NoteRedisMark({position_.replid, position_.offset, marked_lsn_});
 }
 
 void PsyncLink::Acknowledge() {

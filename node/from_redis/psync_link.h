@@ -64,6 +64,7 @@ class PsyncLink final : public RedisLink {
 
   void BeginCommands();
   void ApplyCommands();
+  void PublishMark();
   void Acknowledge();
 
   void Fail(const absl::Status& why);
@@ -86,8 +87,8 @@ class PsyncLink final : public RedisLink {
   size_t replies_left_ = 0;
   bool valkey_ = false;
   PrimaryFacts facts_;
-  std::string superseded_reign_;  // as of the last full synchronization; see DataOrigin
-  RedisPosition announced_;       // by FULLRESYNC
+  storage::Lsn marked_lsn_ = 0;  // the end of the log when the RedisMark was last published
+  RedisPosition announced_;      // by FULLRESYNC
   std::optional<RdbTransfer> transfer_;
   std::unique_ptr<FullSync::Transfer> reload_;
   CommandReader reader_;

@@ -18,14 +18,16 @@ ReplicationInfo ReplicationService::Info() const {
   if (role->following() && !role->restarted) info.upstream = role->primary.value_or(Upstream());
   if (info.upstream) {
     info.last_copy = lost_data_failover_.status();
+    const DataOrigin origin = copy_.origins().Of(0);
     if (!node_->config()->cluster_enabled) {
       // Sentinel never promotes a replica with priority 0, and otherwise prefers the lowest value.
-      if (!info.last_copy.empty() && info.priority != 0) info.priority = std::numeric_limits<int32_t>::max();
-      if (node_->shards().lacks_copy().load()) info.priority = 0;
+      const bool last_resort = !info.last_copy.empty() || (origin.from_file && origin.may_be_unique());
+      if (last_resort && info.priority != 0) info.priority = std::numeric_limits<int32_t>::max();
+      if (node_->shards().lacks_copy().load() || (origin.from_file && !last_resort)) info.priority = 0;
     }
     info.redis = node_->redis_link().Info();
     // The offset in the stream of Redis is unknown after a restart, and Sentinel must not compare this node's own.
-    if (!info.redis && copy_.origins().Of(0).run_id.starts_with(kRedisRunIdPrefix)) info.redis.emplace();
+    if (!info.redis && origin.run_id.starts_with(kRedisRunIdPrefix)) info.redis.emplace();
     info.stopped = copy_.flow_status(0)->stopped.load();
     for (uint32_t i = 0; i < node_->shard_count(); ++i) {
       FlowStatus& s = *copy_.flow_status(i);

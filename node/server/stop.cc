@@ -42,6 +42,7 @@ absl::Status NodeImpl::Stop() {
     shared_.reports.thread.Stop();
     http_.reset();
     loops_.Stop();
+    replication_->files().SaveRedisMark();
     // A loop's last turn writes nothing.
     for (const ShardHost* host : shards().hosts()) {
       if (host->log() != nullptr) host->log()->Kick();

@@ -31,6 +31,13 @@ def wipe(node: harness.Node) -> None:
     (node.folder / "dump.rdb").unlink(missing_ok=True)
 
 
+def repoint_as_sentinel(node: harness.Node, primary: harness.Node, named: bool = True) -> None:
+    greeting = ("CLIENT", "SETNAME", "sentinel-0a1b2c3d-cmd") if named else ("PUBLISH", "__sentinel__:hello", "")
+    with node.client() as client:
+        replies = client.pipeline([greeting, ("MULTI",), ("SLAVEOF", "127.0.0.1", primary.port), ("EXEC",)])
+    assert replies[-1] == [b"OK"]
+
+
 def await_refusal(replica: harness.Node, keys: int = KEYS) -> str:
     status = await_status(replica, "keeps its copy")
     assert replication(replica)["holds_last_copy"] == "1" and not linked(replica)

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "node/config/check.h"
+#include "node/config/implied_aof.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/log_cut.h"
 #include "node/replication/receive/redis_link.h"
@@ -30,21 +31,24 @@ storage::LogPosition OwnDataPosition(const FlowContext& context) {
   return log == nullptr ? storage::LogPosition() : PositionOfData({log->end(), log->history()});
 }
 
+ChainSource SourceOfAnswer(const FlowContext& context, const LogsyncAnswer& answer) {
+  // Release 0.5.0 does not say whether it saves its data, so it is taken to be configured like its replica.
+  return {answer.version >= kMessagesFlowVersion ? answer.transient : IsTransient(context.loop->config()),
+          answer.redis_id};
+}
+
 // `answer` is that to an inquiry.
 Replacement JudgeByAnswer(const FlowContext& context, const DataOrigin& origin, const LogsyncAnswer& answer) {
   const Upstream& peer = context.link->upstream;
   if (!peer.id.empty()) return JudgeByHistory(origin, peer, answer.history);
-  if (!answer.superseded_reign.empty() && answer.superseded_reign == origin.first_reign() && !origin.promoted())
-    return Replacement::kUnrelated;
-  // Release 0.5.0 does not say whether it saves its data, so it is taken to be configured like its replica.
-  const Config& own = context.loop->config();
-  const bool transient =
-      answer.version >= kMessagesFlowVersion ? answer.transient : !own.appendonly && EffectiveSave(own).empty();
+  const bool transient = SourceOfAnswer(context, answer).transient;
   // A partly replaced copy cannot be kept. And disabling persistence after the loss does not excuse that loss.
   const bool expendable =
       context.host->loading() || (transient && !origin.kept() && (!origin.promoted() || origin.failed_over));
   const storage::LogPosition position = OwnDataPosition(context);
   if (!HasLostRecords({answer.end, answer.history}, position)) return Replacement::kSameData;
+  // Each copy of a Redis primary begins a new history.
+  if (!answer.redis_id.empty() && answer.redis_id == origin.source.redis_id) return Replacement::kUnrelated;
   // Data that has no history, or comes from Redis, cannot be compared with that of the node which Sentinel has
   // promoted.
   const bool incomparable = position.history.empty() || origin.run_id.starts_with(kRedisRunIdPrefix);
@@ -58,7 +62,8 @@ flow::Answered EventOfAnswer(const FlowContext& context, const LogsyncAnswer& an
   const Upstream& peer = context.link->upstream;
   std::optional<Replacement> relation = JudgeByIdentity(origin, peer, answer.primary_id);
   if (!relation && answer.kind == LogsyncAnswer::Kind::kKnows) relation = JudgeByAnswer(context, origin, answer);
-  const OriginBoard& origins = context.loop->copy().origins();
+  OriginBoard& origins = context.loop->copy().origins();
+  origins.NoteOffer(SourceOfAnswer(context, answer));
   return {.kind = answer.kind,
           .run_id = answer.primary_id,
           .common = answer.common,

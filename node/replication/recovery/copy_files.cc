@@ -6,7 +6,8 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "node/config/check.h"
+#include "node/config/commit_modes.h"
+#include "node/config/implied_aof.h"
 #include "node/config/start.h"
 #include "node/replication/loop_replication.h"
 #include "storage/folder/ownership.h"
@@ -24,8 +25,12 @@ bus::LogTip TipOf(const storage::RecordLog& log, storage::Lsn end) {
   return tip;
 }
 
-// Standalone servers can share a directory if their data files have different names.
-std::string StandaloneOriginPath(const Config& config) { return PathOf(config, config.dbfilename + ".origin"); }
+// Standalone servers can share a directory if their data files have different names. The file stays with the data:
+// CONFIG SET dir moves the next snapshot, but not the AOF.
+std::string StandaloneOriginPath(const Config& config) {
+  return storage::JoinPath(config.appendonly ? DataSetOptionsOf(config).dir : config.dir,
+                           config.dbfilename + ".origin");
+}
 
 }  // namespace
 
@@ -38,7 +43,9 @@ void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis
     }
   });
   if (const ConfigPtr config = node_->config(); !config->cluster_enabled) {
-    DataOrigin origin = origin_file_.Load(options, StandaloneOriginPath(*config), histories).front();
+    first_path_ = StandaloneOriginPath(*config);
+    DataOrigin origin = origin_file_.Load(options, first_path_, histories).front();
+    origin.from_file = true;
     if (!config->replicaof.empty()) configured_primary_ = config->replicaof[0] + ":" + config->replicaof[1];
     // Only an address that the previous process has neither followed nor started with is a new choice of the operator.
     const std::vector<std::string> former = absl::StrSplit(origin.primary_id, ',', absl::SkipEmpty());
@@ -82,20 +89,33 @@ void CopyFiles::UpdateOrigins(const bus::Topology& topology) {
   origin_file_.Save(std::move(origins), std::max(kShortestPeriodMs, config->cluster_node_timeout / 2));
 }
 
-void CopyFiles::UpdateStandaloneOrigin(bool following) {
-  if (!copy_->origins().Of(0).known() || node_->data().aside()) return;
-  // A restart without replicaof is a promotion too.
-  if (!following) copy_->origins().NotePromotion();
+std::optional<DataOrigin> CopyFiles::PrepareStandaloneOrigin() {
+  DataOrigin origin = copy_->origins().Of(0);
   // Caches may share a dbfilename with the owner of the file.
   const ConfigPtr config = node_->config();
-  if (!config->appendonly && EffectiveSave(*config).empty() && !uses_snapshot_) return;
-  DataOrigin origin = copy_->origins().Of(0);
+  if (!origin.known() || node_->data().aside() || (IsTransient(*config) && !uses_snapshot_)) return std::nullopt;
   // An edit of replicaof stays a new choice until that primary's data has arrived.
   if (!origin.waived) edited_primary_ = false;
   if (!edited_primary_) origin.primary_id += "," + configured_primary_;
-  origin.current_ms = 0;  // Only elections need the age, so the file is written only when the origin changes.
-  origin_file_.MoveTo(StandaloneOriginPath(*config));
-  origin_file_.Save({std::move(origin)}, /*period_ms=*/0);
+  origin.current_ms = 0;  // Only elections need the age.
+  std::vector<std::string> paths = {StandaloneOriginPath(*config)};
+  // A restart finds the AOF whether or not a new dbfilename has been saved.
+  if (config->appendonly && paths.front() != first_path_) paths.push_back(first_path_);
+  origin_file_.MoveTo(paths);
+  return origin;
+}
+
+void CopyFiles::UpdateStandaloneOrigin(bool following) {
+  constexpr int64_t kRedisMarkPeriodMs = 1000;
+  // A restart without replicaof is a promotion too.
+  if (!following && copy_->origins().Of(0).known()) copy_->origins().NotePromotion();
+  if (const std::optional<DataOrigin> origin = PrepareStandaloneOrigin())
+    origin_file_.Save({*origin}, kRedisMarkPeriodMs);
+}
+
+void CopyFiles::SaveRedisMark() {
+  if (first_path_.empty() || copy_->origins().Of(0).redis.replid.empty()) return;
+  if (const std::optional<DataOrigin> origin = PrepareStandaloneOrigin()) origin_file_.SaveAfterStop({*origin});
 }
 
 void CopyFiles::UpdateSyncedOffsets(const bus::QuorumStatus& quorum) {

@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "bus/api/copy_report.h"
@@ -42,6 +44,8 @@ class CopyFiles {
   void Stop() { origin_file_.Stop(); }
   // See FolderId.
   void OnClosed() { folder_id_.OnClosed(); }
+  // Call after Stop, once the loops have ended. Saves how far the stream of a Redis primary has been applied.
+  void SaveRedisMark();
 
   // Called on the writer thread of the storage shard's log.
   void OnDurable(uint32_t shard, storage::Lsn lsn) { synced_offsets_.OnDurable(shard, lsn); }
@@ -51,10 +55,13 @@ class CopyFiles {
  private:
   // The ID under which synced-offsets is kept, or 0.
   uint64_t StoredId() const { return folder_id_.kind() == bus::CopyKind::kMemory ? 0 : folder_id_.get(); }
+  // Returns what the file of a standalone node should say, if it has one, and chooses its paths.
+  std::optional<DataOrigin> PrepareStandaloneOrigin();
 
   ReplicationHost* const node_;
   LocalCopy* const copy_;
   OriginFile origin_file_;
+  std::string first_path_;          // of a standalone node's origin file at startup
   std::string configured_primary_;  // the address in replicaof at startup, or empty
   bool edited_primary_ = false;     // That address is new, and the data does not come from it yet.
   bool uses_snapshot_ = false;      // The node has found an RDB file at startup.

@@ -24,6 +24,20 @@ inline constexpr char kPromotedRunId[] = "promoted", kKeptRunId[] = "kept", kPro
 // Precedes the run ID of a Redis or Valkey server.
 inline constexpr char kRedisRunIdPrefix[] = "redis-";
 
+// The top of a chain of standalone replicas. Each link of the chain passes it on.
+struct ChainSource {
+  bool transient = false;  // It is a cache, which is expected to restart empty.
+  // If it is Redis or Valkey: an ID under which its data only moves forward, so a later copy has every write.
+  std::string redis_id = {};
+};
+
+// How far the stream of a Redis or Valkey primary had been applied at the last write.
+struct RedisMark {
+  std::string replid = {};
+  int64_t offset = 0;
+  storage::Lsn lsn = 0;  // A log that has data beyond this LSN has come further.
+};
+
 struct DataOrigin {
   std::string shard_id;    // as in CLUSTER MYSHARDID; empty outside a cluster
   std::string primary_id;  // the Upstream::name of the node that served the data, which may be this one
@@ -34,8 +48,9 @@ struct DataOrigin {
   // Standalone: the operator has chosen the present primary since, and so accepts whatever data it has.
   bool waived = false;
   bool failed_over = false;  // Sentinel has chosen the present primary since.
-  // The first reign of an earlier copy of the same Redis primary, which this data has replaced without a loss.
-  std::string superseded_reign = {};
+  bool from_file = false;    // The node has not replicated since it started, so its data may be of any age.
+  ChainSource source = {};
+  RedisMark redis = {};
 
   bool known() const { return !run_id.empty(); }
   bool kept() const { return run_id.ends_with(kKeptRunId); }

@@ -16,10 +16,21 @@ void OriginBoard::Reset(uint32_t shards) {
 
 void OriginBoard::Set(uint32_t shard, DataOrigin origin) {
   const storage::MutexLock lock(&mutex_);
+  if (origin.shard_id.empty() && !origin.from_file) origin.source = offer_;
   entries_[shard].origin = std::move(origin);
   entries_[shard].shared.reset();
   entries_[shard].deposed = false;
   UpdateLacksCopy();
+}
+
+void OriginBoard::NoteOffer(ChainSource source) {
+  const storage::MutexLock lock(&mutex_);
+  offer_ = std::move(source);
+}
+
+void OriginBoard::NoteRedisMark(RedisMark mark) {
+  const storage::MutexLock lock(&mutex_);
+  entries_.front().origin.redis = std::move(mark);
 }
 
 void OriginBoard::SetSource(std::optional<std::string> source) {
@@ -142,6 +153,8 @@ void OriginBoard::NotePromotion() {
   Entry& entry = entries_.front();
   entry.origin.run_id = entry.origin.kept() && !entry.origin.waived ? kPromotedAndKeptRunId : kPromotedRunId;
   entry.origin.waived = entry.origin.failed_over = entry.deposed = false;
+  entry.origin.source = offer_ = {};
+  entry.origin.redis = {};
 }
 
 DataOrigin OriginBoard::Of(uint32_t shard) const {

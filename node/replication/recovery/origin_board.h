@@ -23,6 +23,9 @@ class OriginBoard {
   // The node has a new data set, of unknown origin.
   void Reset(uint32_t shards);
   void Set(uint32_t shard, DataOrigin origin);
+  // What a standalone node's primary has last said about the source of its data. It applies from the next Set.
+  void NoteOffer(ChainSource source);
+  void NoteRedisMark(RedisMark mark);
   // On the storage shard's thread. While it is being replaced, its previous keys still count: its files have them.
   void NoteKeys(const storage::Shard& shard);
   // `snapshot_ms`: when the RDB file was saved from which the primary restarted; 0: there was none.
@@ -79,6 +82,7 @@ class OriginBoard {
   std::atomic<bool>* const lacks_copy_;
   mutable storage::Mutex mutex_;
   std::optional<std::string> source_ ABSL_GUARDED_BY(mutex_);
+  ChainSource offer_ ABSL_GUARDED_BY(mutex_);
   std::vector<Entry> entries_ ABSL_GUARDED_BY(mutex_);  // by storage shard
   std::string my_id_ ABSL_GUARDED_BY(mutex_), shard_id_ ABSL_GUARDED_BY(mutex_);
   storage::UnixMillis loaded_snapshot_ms_ ABSL_GUARDED_BY(mutex_) = 0;

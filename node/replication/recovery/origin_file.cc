@@ -21,14 +21,24 @@ int64_t UnixOffsetMs() { return ReadClockNanos(CLOCK_REALTIME) / 1'000'000 - Rea
 
 bool SameButForTime(const DataOrigin& a, const DataOrigin& b) {
   return a.shard_id == b.shard_id && a.primary_id == b.primary_id && a.run_id == b.run_id &&
-         a.first_reign() == b.first_reign();
+         a.first_reign() == b.first_reign() && a.source.redis_id == b.source.redis_id &&
+         a.redis.replid == b.redis.replid;
+}
+
+bool SameTime(const DataOrigin& a, const DataOrigin& b) {
+  return a.current_ms == b.current_ms && a.redis.offset == b.redis.offset && a.redis.lsn == b.redis.lsn;
 }
 
 DataOrigin DecodeOrigin(const std::string& line, const std::vector<storage::Reign>& history, int64_t unix_offset_ms) {
   const std::vector<std::string> words = absl::StrSplit(line, ' ');
   int64_t unix_ms = 0;
-  if (words.size() != 5 || !absl::SimpleAtoi(words[4], &unix_ms) || unix_ms < 0) return {};
+  if ((words.size() != 5 && words.size() != 9) || !absl::SimpleAtoi(words[4], &unix_ms) || unix_ms < 0) return {};
   DataOrigin origin{words[0], words[1], words[2], {}, unix_ms - unix_offset_ms};
+  if (words.size() == 9 && absl::SimpleAtoi(words[7], &origin.redis.offset) &&
+      absl::SimpleAtoi(words[8], &origin.redis.lsn)) {
+    origin.source.redis_id = words[5];
+    origin.redis.replid = words[6];
+  }
   if (std::ranges::find(history, words[3], &storage::Reign::IdHex) != history.end()) origin.history = history;
   // Unique writes stay protected, whatever has become of the log.
   return !origin.history.empty() || origin.may_be_unique() ? origin : DataOrigin();
@@ -44,7 +54,10 @@ std::string EncodeOrigins(const std::vector<DataOrigin>& origins, int64_t unix_o
       continue;
     }
     absl::StrAppend(&text, origin.shard_id, " ", origin.primary_id, " ", origin.run_id, " ", origin.first_reign(), " ",
-                    origin.current_ms + unix_offset_ms, "\n");
+                    origin.current_ms + unix_offset_ms);
+    if (const RedisMark& mark = origin.redis; !origin.source.redis_id.empty())
+      absl::StrAppend(&text, " ", origin.source.redis_id, " ", mark.replid, " ", mark.offset, " ", mark.lsn);
+    text += "\n";
   }
   return text;
 }
@@ -61,7 +74,7 @@ std::vector<DataOrigin> DecodeOrigins(std::string_view text, const std::vector<s
 std::vector<DataOrigin> OriginFile::Load(const storage::DataSetOptions& options, const std::string& path,
                                          const std::vector<std::vector<storage::Reign>>& histories) {
   fs_ = storage::FileSystemOf(options);
-  MoveTo(path);
+  MoveTo({path});
   const absl::StatusOr<std::string> text = fs_->ReadFile(path, kMaxOriginFileSize);
   LOG_IF(WARNING, !text.ok() && !absl::IsNotFound(text.status()))
       << text.status().message()
@@ -73,8 +86,7 @@ void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
   const int64_t now = ReadMonoMs();
   const bool retries = failing_.load() && now - saved_ms_ >= kOriginRetryMs;
   if (!retries && std::ranges::equal(origins, saved_, SameButForTime) &&
-      (now - saved_ms_ < period_ms ||
-       std::ranges::equal(origins, saved_, {}, &DataOrigin::current_ms, &DataOrigin::current_ms))) {
+      (now - saved_ms_ < period_ms || std::ranges::equal(origins, saved_, SameTime))) {
     return StartWriter();
   }
   saved_ = std::move(origins);
@@ -88,9 +100,18 @@ void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
   StartWriter();
 }
 
-void OriginFile::MoveTo(const std::string& path) {
+void OriginFile::MoveTo(const std::vector<std::string>& paths) {
   const storage::MutexLock lock(&mutex_);
-  if (std::exchange(path_, path) != path) saved_.clear();
+  if (std::exchange(paths_, paths) != paths) saved_.clear();
+}
+
+void OriginFile::SaveAfterStop(const std::vector<DataOrigin>& origins) {
+  {
+    const storage::MutexLock lock(&mutex_);
+    CHECK(stopped_);
+    pending_ = EncodeOrigins(origins, UnixOffsetMs());
+  }
+  Run();
 }
 
 void OriginFile::AfterSave(std::function<void()> done) {
@@ -123,17 +144,19 @@ void OriginFile::Stop() {
 
 void OriginFile::Run() {
   while (true) {
-    std::string text, path;
+    std::string text;
+    std::vector<std::string> paths;
     {
       const storage::MutexLock lock(&mutex_);
       while (!pending_.has_value() && !stopped_) changed_.Wait(&mutex_);
       if (!pending_.has_value()) return;
       text = std::move(*pending_);
-      path = path_;
+      paths = paths_;
       pending_.reset();
       writing_ = true;
     }
-    const absl::Status status = fs_->ReplaceFile(path, text);
+    absl::Status status;
+    for (const std::string& path : paths) status.Update(fs_->ReplaceFile(path, text));
     LOG_IF(WARNING, !status.ok() && !failing_.load())
         << status.message()
         << "; until this file can be written, a restart may leave this node unable to serve reads or be elected";

@@ -35,15 +35,18 @@ class OriginFile {
   // Once, before Save. Waits for the disk. A missing or damaged file gives unknown origins.
   std::vector<DataOrigin> Load(const storage::DataSetOptions& options, const std::string& path,
                                const std::vector<std::vector<storage::Reign>>& histories);
-  // Loop 0. Writes in the background: at once if an origin has changed, and every `period_ms` if only its time has.
+  // Loop 0. Writes in the background: at once if an origin has changed, and every `period_ms` if only its time or
+  // position has.
   // A failed write is repeated.
   void Save(std::vector<DataOrigin> origins, int64_t period_ms);
-  // Loop 0. The next Save writes to this path.
-  void MoveTo(const std::string& path);
+  // Loop 0. The next Save writes to these paths.
+  void MoveTo(const std::vector<std::string>& paths);
   // Calls `done`, on any thread, once the write of what Save has queued has succeeded or failed.
   void AfterSave(std::function<void()> done);
   // Completes the last write. Later calls of Save do nothing.
   void Stop();
+  // Writes on the calling thread, once the loops have ended.
+  void SaveAfterStop(const std::vector<DataOrigin>& origins);
 
  private:
   // Starts the thread if a write is pending and none runs yet.
@@ -58,7 +61,7 @@ class OriginFile {
 
   storage::Mutex mutex_;
   storage::CondVar changed_;
-  std::string path_ ABSL_GUARDED_BY(mutex_);
+  std::vector<std::string> paths_ ABSL_GUARDED_BY(mutex_);
   std::optional<std::string> pending_ ABSL_GUARDED_BY(mutex_);  // a newer text replaces it
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false, writing_ ABSL_GUARDED_BY(mutex_) = false;
   std::vector<std::function<void()>> waiters_ ABSL_GUARDED_BY(mutex_);

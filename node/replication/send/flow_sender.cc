@@ -10,6 +10,7 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/config/check.h"
+#include "node/config/implied_aof.h"
 #include "node/net/connections.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/send/database_check.h"
@@ -126,8 +127,6 @@ void FlowSender::Start() {
         answer.committed = std::max<storage::Lsn>(1, loop_->exports().Limit(*host_, log->end()));
     }
     answer.follows = *follows;
-    answer.transient = !loop_->config().appendonly && EffectiveSave(loop_->config()).empty();
-    answer.superseded_reign = copy.origins().Of(host_->index).superseded_reign;
     answer.primary_id = loop_->node().replication_id();
     Answer(answer);
     storage::KillPoint("flow.told");
@@ -196,6 +195,12 @@ void FlowSender::Answer(const LogsyncAnswer& answer) {
 std::string FlowSender::Line(const LogsyncAnswer& answer) const {
   LogsyncAnswer spoken = answer;
   spoken.version = std::min(flow_.request.version, kFlowVersion);
+  if (loop_->config().cluster_enabled || !loop_->role()->following()) {
+    spoken.transient = IsTransient(loop_->config());
+  } else if (const DataOrigin origin = loop_->copy().origins().Of(host_->index); !origin.from_file) {
+    spoken.transient = origin.source.transient;
+    spoken.redis_id = origin.source.redis_id;
+  }
   return "+" + EncodeAnswer(spoken) + (flow_.proof.empty() ? "" : " " + flow_.proof) + "\r\n";
 }
 

@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kWords = 10;
 constexpr size_t kMaxAddress = 256;
-constexpr std::string_view kTransientSuffix = " transient", kSupersedesWord = " supersedes ";
+constexpr std::string_view kTransientSuffix = " transient", kRedisSourceWord = " redis ";
 constexpr std::string_view kCommittedWord = " committed ";
 // What a manifest can say.
 constexpr uint64_t kMaxShards = 1024, kMaxDatabases = storage::kWholeDatabase - 1;
@@ -142,12 +142,12 @@ std::string EncodeAnswer(const LogsyncAnswer& a) {
   if (a.kind == LogsyncAnswer::Kind::kKnows) {
     absl::StrAppend(&line, " ", a.end, " ", HistoryText(a.history), " ", a.follows.empty() ? "-" : a.follows);
     if (a.snapshot_ms != 0) absl::StrAppend(&line, " ", a.snapshot_ms);
-    if (a.version >= kMessagesFlowVersion && a.transient) line += kTransientSuffix;
-    if (a.version >= kMessagesFlowVersion && !a.superseded_reign.empty())
-      absl::StrAppend(&line, std::string(kSupersedesWord), a.superseded_reign);
     if (a.version >= kLeaseFlowVersion && a.committed != 0)
       absl::StrAppend(&line, std::string(kCommittedWord), a.committed);
   }
+  if (a.version >= kMessagesFlowVersion && a.transient) line += kTransientSuffix;
+  if (a.version >= kMessagesFlowVersion && IsId(a.redis_id))
+    absl::StrAppend(&line, std::string(kRedisSourceWord), a.redis_id);
   return line;
 }
 
@@ -169,6 +169,13 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
   if (!Number(TakeUntil(&line, ' '), &a.version, UINT32_MAX) || a.version > kFlowVersion) return bad();
   if (a.version < kOldestFlowVersion)
     return absl::FailedPreconditionError(absl::StrCat("it ", bus::kUnsupportedRelease));
+  if (const size_t at = line.find(kRedisSourceWord); a.version >= kMessagesFlowVersion && at != line.npos) {
+    a.redis_id = line.substr(at + kRedisSourceWord.size());
+    if (!IsId(a.redis_id)) return bad();
+    line = line.substr(0, at);
+  }
+  a.transient = a.version >= kMessagesFlowVersion && line.ends_with(kTransientSuffix);
+  if (a.transient) line.remove_suffix(kTransientSuffix.size());
   const std::string_view id = TakeUntil(&line, ' ');
   if (!IsId(id)) return bad();
   a.primary_id = id;
@@ -182,13 +189,6 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
       if (!Number(line.substr(at + kCommittedWord.size()), &a.committed) || a.committed == 0) return bad();
       line = line.substr(0, at);
     }
-    if (const size_t at = line.find(kSupersedesWord); a.version >= kMessagesFlowVersion && at != line.npos) {
-      a.superseded_reign = line.substr(at + kSupersedesWord.size());
-      if (!storage::ParseReignId(a.superseded_reign).has_value()) return bad();
-      line = line.substr(0, at);
-    }
-    a.transient = a.version >= kMessagesFlowVersion && line.ends_with(kTransientSuffix);
-    if (a.transient) line.remove_suffix(kTransientSuffix.size());
     if (!Number(TakeUntil(&line, ' '), &a.end)) return bad();
     const std::string_view history = TakeUntil(&line, ' ');
     if (history.empty() || !ParseHistory(history, &a.history)) return bad();

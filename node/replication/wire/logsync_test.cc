@@ -117,7 +117,7 @@ TEST(Logsync, AnswersComeBack) {
     a.history = history;
     a.follows = history.empty() ? "" : std::string(40, 'c');
     a.transient = !history.empty();
-    a.superseded_reign = history.empty() ? "" : history.front().IdHex();
+    a.redis_id = history.empty() ? "" : std::string(40, 'd');
     const auto back = DecodeAnswer(EncodeAnswer(a));
     ASSERT_TRUE(back.ok());
     EXPECT_EQ(back->kind, a.kind);
@@ -125,7 +125,7 @@ TEST(Logsync, AnswersComeBack) {
     EXPECT_EQ(back->history, a.history);
     EXPECT_EQ(back->follows, a.follows);
     EXPECT_EQ(back->transient, a.transient);
-    EXPECT_EQ(back->superseded_reign, a.superseded_reign);
+    EXPECT_EQ(back->redis_id, a.redis_id);
     EXPECT_EQ(back->primary_id, a.primary_id);
   }
   for (const char* rest :

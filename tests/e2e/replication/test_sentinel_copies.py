@@ -12,17 +12,11 @@ from conftest import skein_only
 from support import harness, redis_primary
 from support.lost_data import KEYS, await_following, write
 from support.replicas import caught_up, follow, replication
-from support.standalone_pairs import AOF, SNAPSHOTS, TRANSIENT, Make, await_inquiries, await_refusal, replica_of, wipe
+from support.standalone_pairs import (AOF, SNAPSHOTS, TRANSIENT, Make, await_inquiries, await_refusal,
+                                      repoint_as_sentinel, replica_of, wipe)
 from support.waits import await_that, poll_until
 
 pytestmark = skein_only
-
-
-def repoint_as_sentinel(node: harness.Node, primary: harness.Node, named: bool = True) -> None:
-    greeting = ("CLIENT", "SETNAME", "sentinel-0a1b2c3d-cmd") if named else ("PUBLISH", "__sentinel__:hello", "")
-    with node.client() as client:
-        replies = client.pipeline([greeting, ("MULTI",), ("SLAVEOF", "127.0.0.1", primary.port), ("EXEC",)])
-    assert replies[-1] == [b"OK"]
 
 
 @pytest.mark.parametrize("rescued, restarted", [(False, False), (True, False), (True, True)])
