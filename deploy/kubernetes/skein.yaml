@@ -192,6 +192,7 @@ spec:
         - --cluster-announce-human-nodename=$(POD_NAME)
         - --cluster-announce-machine=$(NODE_NAME)
         - --proxy-port=6380
+        - --cluster-shared-state=no
         - --aclfile=/run/skein/users.acl
         - --include=/run/skein/auth.conf
         command:

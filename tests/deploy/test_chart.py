@@ -69,7 +69,7 @@ def test_shared_state_brings_the_reloader_and_keeps_its_user_local(render: Rende
     containers = {one["name"]: one for one in of(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"]}
     assert {"--cluster-shared-state=yes", "--cluster-local-state=user/skein-reload"} <= set(containers["skein"]["args"])
     assert "reload" in containers and "--shared-state" in json.dumps(of(objects, "CronJob"))
-    assert "shared-state" not in json.dumps(render())
+    assert re.findall(r"[\w-]*shared-state[\w=]*", json.dumps(render())) == ["--cluster-shared-state=no"]
 
 
 def test_backups_can_use_a_role(render: Render) -> None:

@@ -101,6 +101,8 @@ spec:
         {{- if .Values.sharedState }}
         - --cluster-shared-state=yes
         - --cluster-local-state=user/skein-reload
+        {{- else }}
+        - --cluster-shared-state=no
         {{- end }}
         {{- if $reloads }}
         - --aclfile=/run/skein/users.acl
