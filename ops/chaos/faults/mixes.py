@@ -194,4 +194,5 @@ def cut_link_and_kill_primary(scene: Scene) -> str:
 def move_and_another(scene: Scene) -> str:
     """Disturbs the source shard or the target shard of a move with a random short fault."""
     spare = choices(destructive(scene.fleet), second=False)
-    return moves.during_move(scene, lambda *sides: _disturb(scene, scene.random.choice(sides), scene.random.choice(spare)))
+    return moves.during_move(scene, lambda *sides: _disturb(
+        scene, scene.random.choice(sides), scene.random.choice(spare)))

@@ -192,8 +192,9 @@ def test_restored_voters_wait_for_the_node_that_may_know_more(make_node: MakeNod
 def test_a_copy_changes_its_kind_and_stays_in_sync(make_node: MakeNode) -> None:
     *copies, _ = form(make_node, 1, 1, 1, **IN_SYNC, **PATIENT)
     configuration = field(copies[0], "configuration")
-    for name, value, kind in [("appendonly", "no", "memory"), ("appendonly", "yes", "aof"), ("appendfsync", "always", "disk"),
-                              ("appendonly", "no", "memory"), ("appendonly", "yes", "disk"), ("appendfsync", "no", "aof")]:
+    steps = [("appendonly", "no", "memory"), ("appendonly", "yes", "aof"), ("appendfsync", "always", "disk"),
+             ("appendonly", "no", "memory"), ("appendonly", "yes", "disk"), ("appendfsync", "no", "aof")]
+    for name, value, kind in steps:
         for node in copies:
             node.call("CONFIG", "SET", name, value)
             assert copies[0].call("SET", "b", kind) == b"OK"

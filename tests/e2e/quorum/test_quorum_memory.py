@@ -13,7 +13,8 @@ import resp
 from conftest import skein_only
 from support import clusters, doctor, harness, migrations, scaled, unsharded
 from support.quorum import (PATIENT, QUORUM_TIMEOUT_ONLY, SAFE_NODE_TIMEOUT, MakeNode, await_in_sync, await_state,
-                            await_value, await_verified, await_voters, await_writable, cut_replication, field, form, logs)
+                            await_value, await_verified, await_voters, await_writable, cut_replication, field, form,
+                            logs)
 from support.replicas import follow, held_keys, linked, replication
 from support.stateful_set import KEYS, Pods
 from support.sync_stream import ask, read_bulk, read_change
@@ -174,7 +175,8 @@ def test_a_cache_starts_again_after_the_whole_cluster_has_restarted(make_node: M
 def test_the_cache_of_the_manual_survives_a_failover_and_a_restart_of_all_copies(make_node: MakeNode) -> None:
     page = (harness.ROOT / "docs" / "choosing.md").read_text(encoding="utf-8")
     (recipe,) = re.findall(r"(?s)a cluster a cache.*?```conf\n(.*?)```", page)
-    directives: dict[str, Any] = {name.replace("-", "_"): value for name, value in map(shlex.split, recipe.splitlines())}
+    directives: dict[str, Any] = {name.replace("-", "_"): value
+                                  for name, value in map(shlex.split, recipe.splitlines())}
     primary, *replicas = nodes = unsharded.form(make_node, write_commit="default", **directives)
     await_in_sync(*nodes)
     await_verified(*replicas)
