@@ -346,7 +346,7 @@ void CheckMode(const Cluster& cluster, Findings* out) {
     if (mode.needs_aof && cluster.Setting(node, "appendonly") == "no") {
       finding.commands.push_back(cluster.Command(node, "CONFIG SET appendonly yes"));
     }
-    finding.commands.push_back(cluster.Command(node, "CONFIG SET " + setting));
+    finding.commands.push_back(cluster.Command(node, "CONFIG SET write-commit " + std::string(mode.name)));
   }
   out->push_back(std::move(finding));
 }

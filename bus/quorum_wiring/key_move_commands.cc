@@ -33,6 +33,8 @@ bool HasSlot(const quorum::Configuration& configuration, uint16_t slot) {
   return Overlap(configuration.slots, {{slot, slot}});
 }
 
+std::string AlreadyOwner(uint16_t slot) { return absl::StrCat("ERR I'm already the owner of hash slot ", slot); }
+
 std::string OpenElsewhere(uint16_t slot) {
   return absl::StrCat("ERR Slot ", slot,
                       " is already open with another shard: finish that migration, or cancel it with CLUSTER SETSLOT ",
@@ -147,17 +149,18 @@ KeyMoveCommands::Outcome KeyMoveCommands::Attempt(const Request& request) {
     return {true, "UNBLOCKED this node is no longer a primary: repeat the command on its successor"};
   }
   const Node* const named = c.kind == SetSlotKind::kStable ? nullptr : parts_.table->FindHex(c.id);
+  const bool mine = parts_.own->slots().Keeps(c.slot);
+  if (c.kind == SetSlotKind::kMigrating && !mine) {
+    return {true, absl::StrCat("ERR I'm not the owner of hash slot ", c.slot)};
+  }
+  if (c.kind == SetSlotKind::kImporting && mine && named == nullptr) return {true, AlreadyOwner(c.slot)};
   if (c.kind != SetSlotKind::kStable) {
     const char* const unknown = c.kind == SetSlotKind::kNode ? "ERR Unknown node " : "ERR I don't know about node ";
     if (named == nullptr) return {true, absl::StrCat(unknown, c.id)};
     if (!named->record().primary()) return {true, "ERR Target node is not a master"};
   }
-  const bool mine = parts_.own->slots().Keeps(c.slot);
   // Tools tell every primary. Those that do not take part learn the owner from the cluster bus.
   if (c.kind == SetSlotKind::kNode && !named->self && !mine) return {true, "OK"};
-  if (c.kind == SetSlotKind::kMigrating && !mine) {
-    return {true, absl::StrCat("ERR I'm not the owner of hash slot ", c.slot)};
-  }
   if (c.kind == SetSlotKind::kNode && named->self && !mine) {
     if (std::string why = parts_.commands->WhyNotAssign({{c.slot, c.slot}}); !why.empty()) return {true, why};
     if (!parts_.group->governed() && !parts_.own->importing().contains(c.slot)) return {true, NotMigrating(c.slot)};
@@ -222,7 +225,7 @@ KeyMoveCommands::Outcome KeyMoveCommands::Import(const quorum::Configuration& sa
   }
   if (HasSlot(saved, slot)) {
     if (same_peer && disowned_.contains(move->id)) return {true, "OK"};
-    return {true, absl::StrCat("ERR I'm already the owner of hash slot ", slot)};
+    return {true, AlreadyOwner(slot)};
   }
   if (move == nullptr) return Open(saved, MoveStage::kImporting, slot, source);
   if (!same_peer) return {true, OpenElsewhere(slot)};

@@ -356,7 +356,7 @@ def test_a_replica_that_applies_a_long_command_is_not_starved(make_node: MakeNod
     assert "do not arrive" not in replica.log_text()
 
 
-@doctor.remedy("quorum-partial", "CONFIG SET write-commit quorum-memory")
+@doctor.remedy("quorum-partial", "CONFIG SET write-commit")
 def test_the_doctor_completes_a_partial_switch(make_node: MakeNode) -> None:
     primary, _, voter = form(make_node, 1, 1, 1, **MEMORY)
     doctor.write_keys(primary)

@@ -48,7 +48,7 @@ def test_a_healthy_cluster_and_a_lost_shard(make_groups: Factory) -> None:
     doctor.expect_keys(nodes[2], tag="c")
 
 
-@doctor.remedy("quorum-partial", "CONFIG SET appendonly yes", "CONFIG SET write-commit quorum")
+@doctor.remedy("quorum-partial", "CONFIG SET appendonly yes", "CONFIG SET write-commit")
 def test_advice_completes_the_switch(make_groups: Factory) -> None:
     ((primary, replicas),) = make_groups((2,), appendonly="no", storage_shards=1)
     doctor.write_keys(primary)
