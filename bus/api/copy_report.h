@@ -47,6 +47,7 @@ struct CopyReport {
   // By storage shard, a value that changes whenever anything arrives from the primary.
   std::vector<uint64_t> input = {};
   CopyKind kind = CopyKind::kDisk;  // It decides what `durable` means.
+  bool from_snapshot = false;       // the data comes from an RDB file, and so may exist although the logs are empty
   bool asks_for_promise = false;    // with `probe`: see ReadLease
   bool emptied = false;             // the copy in memory has deleted keys for a full synchronization that failed
 };

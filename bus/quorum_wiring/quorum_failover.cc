@@ -66,7 +66,7 @@ bool QuorumFailover::Postpone(uint64_t request, const FailoverCommand& c, bool a
     out_->Fail(request, "ERR a failover is already in progress");
     return false;
   }
-  unanswered_ = {request, c, clock_.now() + kResignMs, awaits_admission};
+  unanswered_ = {request, c, clock_.now() + kResignMs, group_->newest()->term, awaits_admission};
   return true;
 }
 
@@ -80,8 +80,13 @@ bool QuorumFailover::Responds(const NodeId& id) {
 void QuorumFailover::TendPlainTakeover() {
   const quorum::ConfigurationPtr configuration = group_->newest();
   const auto answer = [this] { return std::exchange(unanswered_, std::nullopt)->request; };
-  if (group_->leader() != nullptr) return out_->Reply(answer());
-  const bool won = group_->candidate().Won(*configuration);
+  const quorum::Leader* const leader = group_->leader();
+  if (leader != nullptr && leader->stop(options_->kept_replicas()) == quorum::Leader::Stop::kNone) {
+    return out_->Reply(answer());
+  }
+  // A primary that has stopped was elected before the request.
+  const bool won =
+      group_->candidate().Won(*configuration) && (leader == nullptr || configuration->term != unanswered_->term);
   const bool in_sync = group_->has_copy() && !group_->lost_copy() && group_->check().may_stand();
   const auto voters = std::ranges::count_if(configuration->voters, [this](const NodeId& id) { return Responds(id); });
   const auto rivals = std::ranges::count_if(configuration->members, [&](const quorum::Member& member) {
@@ -96,7 +101,7 @@ void QuorumFailover::TendPlainTakeover() {
                       "a running node has. Follow CLUSTER DOCTOR, or give those writes up with CLUSTER FAILOVER "
                       "TAKEOVER ACCEPT-DATA-LOSS");
   }
-  if (won) return;
+  if (won || leader != nullptr) return;
   if (!in_sync) return AskToResign(configuration->term);
   if (group_->candidate().forced(configuration->term)) return;
   group_->candidate().Force(configuration->term, unanswered_->until_ms);

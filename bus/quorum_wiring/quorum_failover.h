@@ -62,6 +62,7 @@ class QuorumFailover {
     uint64_t request;
     FailoverCommand command;
     int64_t until_ms;
+    uint64_t term;                  // when it arrived
     bool awaits_admission = false;  // The copy was not in sync, and the primary has been asked to add it.
   };
   // This replica's request that the primary of `term` resign.

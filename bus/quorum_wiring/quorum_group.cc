@@ -179,7 +179,9 @@ void QuorumGroup::Obey() {
     candidate_.Resign();
   }
   // A restart gives up the records that this copy lacks.
-  if (candidate_.Won(*configuration) && std::exchange(restart_takeovers_, std::nullopt) == configuration->takeovers) {
+  const bool restarts =
+      candidate_.Won(*configuration) && std::exchange(restart_takeovers_, std::nullopt) == configuration->takeovers;
+  if (restarts) {
     assertions_.OnFounded(configuration->term);
     check_.Verify(configuration->term);
   }
@@ -192,7 +194,7 @@ void QuorumGroup::Obey() {
   }
   if (!promoted) {
     leader_.reset();
-    Promote(*configuration);
+    Promote(*configuration, restarts);
   }
   if (!configuration->ended) TakeSlots(*configuration);
   // The record of a new primary becomes visible only when the data plane has been promoted.
@@ -212,7 +214,7 @@ void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
                    absl::StrCat("configuration ", configuration.version.number, ": ", Summary(configuration)));
 }
 
-void QuorumGroup::Promote(const quorum::Configuration& configuration) {
+void QuorumGroup::Promote(const quorum::Configuration& configuration, bool restarts) {
   CHECK(configuration.primary == self().node && (configuration.ended || configuration.HasMember(self())))
       << "rule 3: only an elected member is promoted";
   assertions_.OnPromote(configuration);
@@ -228,9 +230,11 @@ void QuorumGroup::Promote(const quorum::Configuration& configuration) {
   const Node* const predecessor = own.PrimaryIn(*parts_.table);
   parts_.promotion->Cancel();
   const bool elected = configuration.epoch != configuration.version.generation;  // a takeover starts a generation
-  parts_.promotion->Win({.epoch = configuration.epoch, .claims = slots_, .confirming = {}, .in_sync = elected},
-                        predecessor != nullptr ? *predecessor : *parts_.table->self(),
-                        absl::StrCat("primary of configuration ", configuration.version.number));
+  // After a restart, the data plane also asks every replica. Unlike CopyCheck, it can compare logs of different reigns.
+  parts_.promotion->Win(
+      {.epoch = configuration.epoch, .claims = slots_, .confirming = {}, .in_sync = elected && !restarts},
+      predecessor != nullptr ? *predecessor : *parts_.table->self(),
+      absl::StrCat("primary of configuration ", configuration.version.number));
   if (!elected) DismissLostWitnesses(*parts_.table, &own);
   if (stale.any()) parts_.membership->GiveUp(stale, {});
 }

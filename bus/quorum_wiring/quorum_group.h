@@ -104,7 +104,8 @@ class QuorumGroup {
 
  private:
   void WriteRecord(const quorum::Configuration& configuration);
-  void Promote(const quorum::Configuration& configuration);
+  // `restarts`: see Restart.
+  void Promote(const quorum::Configuration& configuration, bool restarts);
   void TakeSlots(const quorum::Configuration& configuration);
   void FollowPrimary(const quorum::Configuration& configuration);
   void CheckCopy(const quorum::Configuration& configuration, bool cut_off);

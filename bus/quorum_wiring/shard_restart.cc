@@ -20,6 +20,8 @@ void ShardRestart::OnReport(const CopyReport& report) {
     offset_ += log.end;
     epoch_ = std::max(epoch_, log.epoch);
   }
+  // A restored backup has no position, but must outrank an empty node.
+  if (offset_ == 0 && report.from_snapshot) offset_ = 1;
 }
 
 void ShardRestart::OnMessage(const Node& from, const proto::CopyState::Loss& loss) {

@@ -307,6 +307,8 @@ void SettleOpenSlot(MigrationWorker& worker, uint16_t slot, uint64_t session) {
     return absl::OkStatus();
   };
   const auto attempt = [&] {
+    // A node that is starting obeys its saved topology before it has joined the cluster.
+    if (worker.board().topology() == nullptr) return absl::UnavailableError("");
     worker.PinTerm();
     SKEIN_STEP(worker.OnShard(ShardOfSlot(worker, slot), review));
     if (over) return absl::OkStatus();

@@ -49,6 +49,7 @@ struct Barrier {
   bool fenced = false;         // see LogPoint
   bool follows_write = false;  // The reply to a write was still held back when these replies were produced.
   bool refusal = false;        // see CommitQueue::HoldRefusal
+  bool synced = false;         // see LogPoint
   bool listed = false;         // The session's `held_replies` describe all of these replies.
   uint64_t probe = 0;          // the probe that the in-sync copies must also have answered; 0: none
 };

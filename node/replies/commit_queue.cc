@@ -149,7 +149,8 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
     return;
   const bool write = point.write;
   const uint64_t probe = NeedsProbe(s, point, lease) ? fence_.RequestProbe() : 0;
-  if (probe == 0 && !write && point.need <= known_committed_[shard] && point.wrote == 0) return;
+  const bool syncs = point.synced && AwaitsSync(shard, point.need);
+  if (probe == 0 && !write && point.need <= known_committed_[shard] && point.wrote == 0 && !syncs) return;
   const uint64_t from = s.out_base + begin, to = s.out_base + end;
   const bool listed = point.fenced && Resolves(s);
   const auto list = [&] {
@@ -157,14 +158,14 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
     s.held_replies.Push(HeldReply{from, to, point.need, point.wrote_after, probe, static_cast<uint16_t>(shard),
                                   point.slot, write, point.wrote != 0, point.only_logs});
   };
-  if (may_merge && !s.barriers.empty()) {
+  if (may_merge && !syncs && !s.barriers.empty()) {
     Barrier& last = s.barriers.back();
     // (Not where several shards' barriers stand over the same bytes.)
     const bool alone = s.barriers.size() < 2 || s.barriers[s.barriers.size() - 2].begin != last.begin;
     // The barrier that the session waits for must not move, or a client that keeps writing would get no reply.
     const bool awaited = s.gate == Gate::kQueue && s.barriers.size() == 1;
     if (last.shard == shard && last.end == from && last.write == write && last.fenced == point.fenced && alone &&
-        !awaited && !last.refusal) {
+        !awaited && !last.refusal && !last.synced) {
       // The same batch, the same write or sync.
       last.end = to;
       last.lsn = std::max(last.lsn, point.need);
@@ -176,7 +177,7 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
   }
   storage::Log* const log = this->log(shard);
   if (log == nullptr) return;
-  if (point.wrote == 0 && probe == 0 && !(point.fenced && fence_.deposed())) {
+  if (point.wrote == 0 && probe == 0 && !syncs && !(point.fenced && fence_.deposed())) {
     const storage::Lsn committed = Committed(shard, *log);
     if (point.fenced && fence_.active()) known_committed_[shard] = committed;
     if (committed >= point.need && !(write && points_.CheckWrite(shard, point.need))) return;
@@ -184,6 +185,7 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
   Barrier barrier{from, to, point.need, shard, 1, loop_->latest_cycles(), write, point.fenced};
   barrier.probe = probe;
   barrier.listed = listed;
+  barrier.synced = syncs;
   PushBarrier(s, barrier);
   list();
   // The loop that has appended it may be busy.
@@ -194,6 +196,10 @@ void CommitQueue::PopBarrier(ClientSession& s) {
   s.barriers.Pop();
   if (s.barriers.empty()) return s.held_replies.Clear();
   while (!s.held_replies.empty() && s.held_replies.front().end <= s.barriers.front().begin) s.held_replies.Pop();
+}
+
+bool CommitQueue::AwaitsSync(uint32_t shard, storage::Lsn lsn) const {
+  return logged_ && log(shard) != nullptr && log(shard)->durable() < lsn;
 }
 
 void CommitQueue::PushBarrier(ClientSession& s, Barrier barrier) {
@@ -270,6 +276,15 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
       FailBarriers(s, rejected, [shard = b.shard, committed](const Barrier& other) {
         return other.shard == shard && other.write && other.lsn <= committed;
       });
+    } else if (b.synced && committed >= b.lsn && AwaitsSync(b.shard, b.lsn)) {
+      if (FailureOf(b.shard)) {
+        FailBarriers(s, b.shard);
+        continue;
+      }
+      log(b.shard)->AskSync(b.lsn);
+      waits_.AddDisk(b.shard, b.lsn, s.st.id, /*wait=*/false);
+      s.gate = Gate::kQueue;
+      return;
     } else if (committed >= b.lsn && probed) {
       if (waited) {
         const double nanos = loop_->rate().Nanos(now - b.since);
@@ -418,7 +433,9 @@ void CommitQueue::FailShard(uint32_t shard, const std::string& why) {
   if (why.empty()) return;
   LogWaits::Queues waits = waits_.Take(shard);
   for (; !waits.disk.empty(); waits.disk.pop()) {
-    if (ClientSession* const s = connections_->Find(waits.disk.top().session_id)) on_wait_(*s, why);
+    const LogWaits::Waiter& waiter = waits.disk.top();
+    ClientSession* const s = connections_->Find(waiter.session_id);
+    if (s != nullptr) waiter.wait ? on_wait_(*s, why) : waits.replies.push(waiter);
   }
   FailReplies(shard, std::move(waits.replies));
 }

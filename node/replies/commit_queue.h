@@ -134,6 +134,8 @@ class CommitQueue {
   // would take a redirection for the reply of a script.
   bool Resolves(const ClientSession& s) const { return resolves_ && s.relay == nullptr; }
   void PopBarrier(ClientSession& s);
+  // Whether there is an AOF that has not been synced up to `lsn`.
+  bool AwaitsSync(uint32_t shard, storage::Lsn lsn) const;
   void PushBarrier(ClientSession& s, Barrier barrier);
   // The session's first barrier must be a refusal. Sets that barrier's commit point to that of the last write that the
   // refusal still waits for.

@@ -78,8 +78,11 @@ template <Checkpoint kAt>
     request.Refused(RefusalKind::kOther);
   }
   // ASK waits until the key's deletion is committed, or a crash could bring it back over the client's next write.
-  const bool asks = kAt == kAtStart && request.refusal == RefusalKind::kAsk;
-  return {request.how, request.refusal, asks ? executor.PointOf(*host, work.slot, 0, /*write=*/false) : LogPoint()};
+  // A governed shard also syncs the deletion, because a power loss could do the same.
+  if (kAt != kAtStart || request.refusal != RefusalKind::kAsk) return {request.how, request.refusal, LogPoint()};
+  LogPoint deletion = executor.PointOf(*host, work.slot, 0, /*write=*/false);
+  deletion.synced = deletion.fenced;
+  return {request.how, request.refusal, deletion};
 }
 
 // For debug builds: whether the full path also admits work that a shortcut has admitted. The rows for memory are left

@@ -98,6 +98,7 @@ struct LogPoint {
   storage::Lsn wrote = 0;  // the end of the record that was appended; 0: none
   bool probes = true;      // false: another point of the same reply proves that the node is still the primary
   bool read_only = false;  // the command could not have written, so quorum-reads applies to it
+  bool synced = false;     // the local AOF, if there is one, must also be synced up to `need`
   // The command has changed nothing but what the points of its reply have logged. Only then do the next fields apply.
   bool only_logs = false;
   uint16_t slot = storage::kNoSlot;  // to which a client would be redirected

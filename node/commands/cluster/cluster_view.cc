@@ -153,7 +153,9 @@ std::map<NodeIndex, std::vector<NodeIndex>> ShardMembers(const Topology& topolog
   return shards;
 }
 
-void ReplyShardNode(const TopologyNode& node, const EndpointView& view, ReplyWriter* reply) {
+// `replaced`: it still counts as a primary, but another one has its slots. That can be known long before it is flagged
+// as failed, and clients would send commands to any primary that is online.
+void ReplyShardNode(const TopologyNode& node, bool replaced, const EndpointView& view, ReplyWriter* reply) {
   const uint16_t port = node.announced_plain_port(), tls_port = node.announced_tls_port();
   size_t pairs = 6;
   if (port != 0) ++pairs;
@@ -190,7 +192,7 @@ void ReplyShardNode(const TopologyNode& node, const EndpointView& view, ReplyWri
   reply->Bulk("replication-offset");
   reply->Integer(static_cast<int64_t>(node.offset));
   reply->Bulk("health");
-  reply->Bulk(node.fail ? "fail" : node.loading ? "loading" : "online");
+  reply->Bulk(node.fail || replaced ? "fail" : node.loading ? "loading" : "online");
   ReplyZone(node, reply);
 }
 
@@ -275,8 +277,10 @@ void ReplyShards(const Topology& topology, const EndpointView& view, ReplyWriter
     }
     reply->Bulk("nodes");
     reply->Array(1 + others.size());
-    ReplyShardNode(node, view, reply);
-    for (const NodeIndex other : others) ReplyShardNode(topology.nodes[other], view, reply);
+    ReplyShardNode(node, /*replaced=*/false, view, reply);
+    for (const NodeIndex other : others) {
+      ReplyShardNode(topology.nodes[other], topology.nodes[other].primary && !node.slots.empty(), view, reply);
+    }
   }
 }
 

@@ -139,6 +139,7 @@ bus::CopyReport CopyFiles::Report(bool recovering) const {
                          .probe = node_->shards().copies().last_probe()};
   report.asks_for_promise = node_->shards().copies().lease().AsksForPromise(report.probe);
   report.kind = folder_id_.kind();
+  report.from_snapshot = copy_->origins().loaded_snapshot_ms() != 0;
   report.emptied = !report.whole && kind_switch_.emptied();
   if (report.folder == 0 || !report.whole) return report;
   for (const ShardHost* host : node_->shards().hosts()) {

@@ -6,7 +6,7 @@
 #include "bus/api/command.h"
 #include "fmt/format.h"
 #include "glog/logging.h"
-#include "node/config/commit_modes.h"
+#include "node/config/check.h"
 #include "node/replication/loop_replication.h"
 
 namespace skein::node {
@@ -41,7 +41,8 @@ void LostDataFailover::Tick() {
   if (!config->cluster_enabled) return ReportStandalone();
   // The keys stay until a full synchronization replaces them, which only the primary of the current term can offer.
   const CommitMode& mode = ModeOf(*config);
-  if ((mode.unattended || (mode.governed && config->cluster_replace_lost_shards)) &&
+  // A replica that is never promoted may have had better data than the node that restarted the shard.
+  if (((mode.unattended && !NeverPromoted(*config)) || (mode.governed && config->cluster_replace_lost_shards)) &&
       ShardRestartedWithoutThisCopy(*node_->topology())) {
     LOG(WARNING) << "discarding this replica's copy, because its shard has started again without it";
     return copy_->origins().Forget();

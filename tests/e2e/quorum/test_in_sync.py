@@ -148,6 +148,35 @@ def test_an_emptied_primary_waits_for_a_replica_that_is_out_of_sync(make_node: M
     expect([primary, replica.start()], b"last", takeovers=1)
 
 
+@pytest.mark.core
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_an_emptied_primary_fetches_from_a_replica_that_is_never_promoted(make_node: MakeNode, appendonly: str) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, **IN_SYNC, appendonly=appendonly, cluster_node_timeout=5000)
+    replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    await_in_sync(primary)
+    write(primary, "last")
+    caught_up(primary, replica)
+    primary.kill()
+    shutil.rmtree(primary.folder / "appendonlydir", ignore_errors=appendonly == "no")
+    expect([primary.start()], b"last", takeovers=1)
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("restored", [0, 1], ids=["primary", "replica"])
+def test_a_restored_backup_outranks_an_empty_node(make_node: MakeNode, tmp_path: Path, restored: int) -> None:
+    *copies, _ = form(make_node, 1, 1, 1, **IN_SYNC)
+    write(copies[0], "last")
+    harness.run(["redis-cli", "-p", copies[0].port, "--rdb", tmp_path / "backup.rdb"])
+    write(copies[0], "mistake")
+    crash(*copies)
+    for node in copies:
+        shutil.rmtree(node.folder / "appendonlydir")
+    shutil.copy(tmp_path / "backup.rdb", copies[restored].folder / "dump.rdb")
+    restart(*copies)
+    expect(copies, b"last", takeovers=1)
+    await_in_sync(*copies)
+
+
 def test_a_cache_starts_again_by_itself(make_node: MakeNode) -> None:
     nodes = form(make_node, 1, 2, **IN_SYNC, appendonly="no")
     assert {field(node, "copy_kind") for node in nodes} == {"memory"}
@@ -295,6 +324,15 @@ def test_a_takeover_replaces_the_only_voter(make_node: MakeNode) -> None:
     expect([replica], b"last", takeovers=1)
 
 
+def test_a_takeover_lets_a_stopped_primary_continue(make_node: MakeNode) -> None:
+    primary, *others = form(make_node, 1, 1, 1, **IN_SYNC)
+    write(primary, "last")
+    crash(*others)
+    await_that(lambda: field(primary, "stopped"))
+    assert primary.call("CLUSTER", "FAILOVER", "TAKEOVER") == b"OK"
+    expect([primary], b"last", takeovers=1)
+
+
 @pytest.mark.slow
 def test_a_takeover_does_not_drop_the_writes_of_a_running_primary(make_node: MakeNode) -> None:
     primary, replica, _ = form(make_node, 1, 1, 1, **IN_SYNC, cluster_node_timeout=5000)
@@ -316,3 +354,12 @@ def test_a_failover_waits_until_a_new_replica_is_in_sync(make_node: MakeNode) ->
     caught_up(primary, replica)
     assert replica.call("CLUSTER", "FAILOVER") == b"OK"
     expect([replica], b"last", takeovers=0)
+
+
+def test_a_replaced_primary_is_not_listed_as_online(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, **IN_SYNC, **QUORUM_TIMEOUT_ONLY)
+    primary.kill()
+    await_writable(replica)
+    shard, = [shard for shard in map(resp.as_map, replica.call("CLUSTER", "SHARDS")) if shard[b"slots"]]
+    assert {node[b"port"]: node[b"health"] for node in map(resp.as_map, shard[b"nodes"])} == {
+        replica.port: b"online", primary.port: b"fail"}

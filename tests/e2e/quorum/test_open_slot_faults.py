@@ -154,3 +154,29 @@ def test_migrate_syncs_every_copy_of_both_shards(make_node: MakeNode) -> None:
     before = [int(node.info("persistence")["aof_fsyncs"]) for node in nodes[:4]]
     migrate(source, target, OLD[:1])
     assert all(int(node.info("persistence")["aof_fsyncs"]) > count for node, count in zip(nodes, before))
+
+
+@pytest.mark.core
+def test_ask_waits_until_the_deletion_is_synced(make_node: MakeNode) -> None:
+    """Otherwise a power loss could bring the key back over what the client then writes at the target."""
+    nodes = make_nodes(make_node, 5, appendfsync="no", cluster_node_timeout=SAFE_NODE_TIMEOUT)
+    (source, _), (target, _) = form_pair(nodes)
+    source.call("SET", OLD[0], "old")
+    open_slot(source, target)
+    source.call("DEL", OLD[0])
+    before = int(source.info("persistence")["aof_fsyncs"])
+    with pytest.raises(resp.Error, match="^ASK"):
+        source.call("SET", OLD[0], "new")
+    assert int(source.info("persistence")["aof_fsyncs"]) > before
+
+
+@pytest.mark.core
+def test_a_source_restarts_repeatedly_while_its_slot_is_open(make_node: MakeNode) -> None:
+    source, target = nodes = clusters.form(make_nodes(make_node, 2), "PP")
+    await_state(nodes, "on")
+    source.call("SET", OLD[0], "old")
+    open_slot(source, target)
+    for _ in range(3):
+        source.kill()
+        source.start()
+        await_that(lambda: source.call("SET", OLD[0], "new"), lambda: logs(nodes))
