@@ -196,8 +196,13 @@ std::vector<Waiting> QuorumCommands::DeleteSlots(uint64_t request, const SlotSet
 
 void QuorumCommands::Tend() {
   std::erase_if(waiting_, [&](const SlotRequest& r) {
-    const quorum::ConfigurationPtr& saved = table_->self()->record().configuration;
-    if (saved != nullptr && !saved->ended && (r.slots & (r.add ? ~ToSet(saved->slots) : ToSet(saved->slots))).none()) {
+    const Record& record = table_->self()->record();
+    const quorum::ConfigurationPtr& saved = record.configuration;
+    const bool decided =
+        saved != nullptr && !saved->ended && (r.slots & (r.add ? ~ToSet(saved->slots) : ToSet(saved->slots))).none();
+    // A node without peers leaves its cluster and its group with its last slot.
+    const bool dissolved = !r.add && saved == nullptr && table_->size() == 1 && record.claims.empty();
+    if (decided || dissolved) {
       out_->Reply(r.request);
       return true;
     }

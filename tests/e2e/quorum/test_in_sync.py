@@ -363,3 +363,11 @@ def test_a_replaced_primary_is_not_listed_as_online(make_node: MakeNode) -> None
     shard, = [shard for shard in map(resp.as_map, replica.call("CLUSTER", "SHARDS")) if shard[b"slots"]]
     assert {node[b"port"]: node[b"health"] for node in map(resp.as_map, shard[b"nodes"])} == {
         replica.port: b"online", primary.port: b"fail"}
+
+
+@pytest.mark.parametrize("command", ["FLUSHSLOTS", "DELSLOTSRANGE 0 16383"])
+def test_a_node_without_peers_can_give_up_its_last_slots(make_node: MakeNode, command: str) -> None:
+    node, = form(make_node, 1, 0, 0, **IN_SYNC)
+    assert node.call("CLUSTER", *command.split()) == b"OK"
+    assert node.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383) == b"OK"
+    write(node, "again")
