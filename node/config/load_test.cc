@@ -194,7 +194,7 @@ TEST(Load, IncludesMayNotCircleOrBeAbsent) {
 TEST(Load, Combinations) {
   EXPECT_NE(Refusal({"--write-commit", "disk", "--appendonly", "no"}).find("'write-commit disk' with 'appendonly no'"),
             std::string::npos);
-  EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "no"}).find("'write-commit quorum-memory'"),
+  EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "no"}).find("'write-commit in-sync'"),
             std::string::npos);
   EXPECT_NE(Refusal({"--write-commit", "quorum-memory", "--cluster-enabled", "no"}).find("voters"), std::string::npos);
   EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "no"}).find("set 'appendonly yes'"),

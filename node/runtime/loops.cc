@@ -1,5 +1,7 @@
 #include "node/runtime/loops.h"
 
+#include <algorithm>
+
 namespace skein::node {
 
 void Loops::RunOnAll(const std::function<void(uint32_t)>& fn) const {
@@ -31,7 +33,7 @@ void Loops::SetConfig(ConfigPtr config) {
     ++config_version_;
   }
   // A starting node derives some values before it creates its loops.
-  if (loops_.back() != nullptr) Wake(~LoopSet{0});
+  if (std::ranges::count(loops_, nullptr) == 0) Wake(~LoopSet{0});
 }
 
 }  // namespace skein::node
