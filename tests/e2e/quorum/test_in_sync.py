@@ -360,8 +360,8 @@ def test_a_replaced_primary_is_not_listed_as_online(make_node: MakeNode) -> None
     primary, replica, _ = form(make_node, 1, 1, 1, **IN_SYNC, **QUORUM_TIMEOUT_ONLY)
     primary.kill()
     await_writable(replica)
-    shard, = [shard for shard in map(resp.as_map, replica.call("CLUSTER", "SHARDS")) if shard[b"slots"]]
-    assert {node[b"port"]: node[b"health"] for node in map(resp.as_map, shard[b"nodes"])} == {
+    shard, = [shard for shard in map(resp.as_map, replica.call("CLUSTER", "SHARDS")) if shard["slots"]]
+    assert {node["port"]: node["health"] for node in map(resp.as_map, shard["nodes"])} == {
         replica.port: b"online", primary.port: b"fail"}
 
 
