@@ -367,6 +367,8 @@ std::string QuorumMode::WhyStopped(bool governed) const {
     }
   }
   if (group_.lost_copy()) return reasons::kLostCopy;
+  // The saved configuration may belong to a group that this node has just left.
+  if (group_.newest() == nullptr) return reasons::kNotElected;
   if (group_.newest()->primary != said.id) return reasons::kReplaced;
   return group_.check().may_stand() ? reasons::kNotElected : reasons::kComparing;
 }

@@ -11,7 +11,7 @@ from conftest import skein_only
 from support import harness
 from support.node_faults import Network
 from support.quorum import PATIENT, QUORUM_TIMEOUT_ONLY, MakeNode, await_in_sync, await_verified, form, logs
-from support.waits import TIMEOUT
+from support.waits import TIMEOUT, await_that
 
 pytestmark = skein_only
 
@@ -29,6 +29,11 @@ def form_shard(make_node: MakeNode, **directives: object) -> list[harness.Node]:
 def probes(primary: harness.Node) -> int:
     """If nothing is written, this grows only by the probes on the flows."""
     return int(primary.info("stats")["total_net_repl_output_bytes"]) // PROBE_BYTES
+
+
+def stays_idle(primary: harness.Node) -> bool:
+    before = probes(primary)
+    return process.holds_for(lambda: probes(primary) == before, 5 * LEASE_SECONDS)
 
 
 def overwrite_at_once(node: harness.Node) -> None:
@@ -52,8 +57,9 @@ def test_reads_under_a_lease_send_few_probes_and_an_idle_shard_none(make_node: M
         assert 0 < probes(primary) - before <= allowed
         client.call("CLIENT", "QUORUM-READS", "LINEARIZABLE")
         client.call("GET", "b")
+        # The last probes may be counted after the reply.
+        await_that(lambda: stays_idle(primary), lambda: logs([primary]))
         idle = probes(primary)
-        assert process.holds_for(lambda: probes(primary) == idle, 5 * LEASE_SECONDS)
         for _ in range(100):
             client.call("GET", "b")
         assert probes(primary) - idle >= 100
