@@ -368,7 +368,7 @@ def test_a_replaced_primary_is_not_listed_as_online(make_node: MakeNode) -> None
 @pytest.mark.parametrize("command", ["FLUSHSLOTS", "DELSLOTSRANGE 0 16383"])
 def test_a_node_without_peers_can_give_up_its_last_slots(make_node: MakeNode, command: str) -> None:
     node, = form(make_node, 1, 0, 0, **IN_SYNC)
-    for _ in range(10):
+    for _ in range(60):  # leaving the group races with saving that change
         assert node.call("CLUSTER", *command.split()) == b"OK"
         assert node.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383) == b"OK"
         await_state([node], "on")
