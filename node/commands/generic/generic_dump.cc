@@ -60,7 +60,8 @@ bool ParseOptions(Call& call, Options* o) {
     } else if (IsWord(word, "absttl")) {
       o->absolute = true;
     } else if (i + 2 < call.argv.size() && IsAsking(call) && IsWord(word, "attempt") &&
-               (o->attempt = MigrateAttempt::Parse(call.argv[i + 1], call.argv[i + 2])).has_value()) {
+               MigrateAttempt::Parse(call.argv[i + 1], call.argv[i + 2]).has_value()) {
+      o->attempt = MigrateAttempt::Parse(call.argv[i + 1], call.argv[i + 2]);
       i += 2;
     } else if (more && o->frequency < 0 && IsWord(word, "idletime")) {
       number = &o->idle_seconds;

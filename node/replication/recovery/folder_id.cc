@@ -25,7 +25,7 @@ absl::StatusOr<uint64_t> TakeIdOffDisk(const storage::DataSetOptions& options, u
 // A new ID is stored at once, because the evidence against the old one is about to be overwritten.
 absl::StatusOr<uint64_t> FindSurvivingId(const storage::DataSetOptions& options, bool restored) {
   storage::FileSystem* const fs = storage::FileSystemOf(options);
-  const absl::StatusOr<uint64_t> stored = storage::ReadCopyId(fs, storage::AppendDir(options));
+  absl::StatusOr<uint64_t> stored = storage::ReadCopyId(fs, storage::AppendDir(options));
   if (absl::IsNotFound(stored.status())) return storage::RandomCopyId();
   const bool host_stopped = storage::MayHaveLostUnsynced(options);
   if (!stored.ok() || !(restored || host_stopped)) return stored;

@@ -9,10 +9,12 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "node/runtime/event_loop.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -27,12 +29,19 @@ class Delegation {
   class Hold {
    public:
     explicit Hold(std::shared_ptr<Delegation> delegation) : delegation_(std::move(delegation)) {
-      if (delegation_ != nullptr) lock_ = std::unique_lock(delegation_->mutex_);
+      if (delegation_ == nullptr || delegation_->held_here()) return;
+      lock_ = std::unique_lock(delegation_->mutex_);
+      delegation_->holder_.store(std::this_thread::get_id(), std::memory_order_relaxed);
     }
+    ~Hold() {
+      if (lock_.owns_lock()) delegation_->holder_.store(std::thread::id(), std::memory_order_relaxed);
+    }
+    Hold(const Hold&) = delete;
+    Hold& operator=(const Hold&) = delete;
 
    private:
     const std::shared_ptr<Delegation> delegation_;
-    std::unique_lock<std::recursive_mutex> lock_;
+    std::unique_lock<storage::Mutex> lock_;  // only the outermost hold has it
   };
 
   Delegation(uint32_t home_loop, uint32_t delegate_loop, std::vector<FlowSender*> flows)
@@ -40,7 +49,8 @@ class Delegation {
 
   // Waits until no other thread has a hold.
   void End() {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_, std::defer_lock);
+    if (!held_here()) lock.lock();
     ended_.store(true);
   }
   bool ended() const { return ended_.load(); }
@@ -49,7 +59,10 @@ class Delegation {
   const std::vector<FlowSender*> senders;
 
  private:
-  std::recursive_mutex mutex_;  // taken after the locks of storage shards, and before those of backlogs
+  bool held_here() const { return holder_.load(std::memory_order_relaxed) == std::this_thread::get_id(); }
+
+  storage::Mutex mutex_;  // taken after the locks of storage shards, and before those of backlogs
+  std::atomic<std::thread::id> holder_{std::thread::id()};
   std::atomic<bool> ended_{false};
 };
 
