@@ -34,7 +34,8 @@ def measure(binary: str, write_commit: str | None, count: int, defaults: bool) -
     directives: Row = {"cluster-enabled": "yes", "appendonly": bench_failover.appendonly(write_commit),
                        "repl-diskless-sync-delay": 0}
     if defaults:
-        directives.update(appendonly="no", save=DEFAULT_SAVE)
+        del directives["appendonly"]
+        directives["save"] = DEFAULT_SAVE
     if write_commit:
         directives["write-commit"] = write_commit
         directives.update(bench_peers.ONE_LOOP)
