@@ -235,13 +235,6 @@ class PosixFileSystem : public FileSystem {
     return int64_t{info.st_mtim.tv_sec} * 1000 + info.st_mtim.tv_nsec / 1'000'000;
   }
 
-  int64_t ChangedAt(const std::string& path) override {
-    struct stat target, link;
-    if (stat(path.c_str(), &target) != 0 || lstat(path.c_str(), &link) != 0) return 0;
-    const auto millis = [](const timespec& time) { return int64_t{time.tv_sec} * 1000 + time.tv_nsec / 1'000'000; };
-    return std::max(millis(target.st_ctim), millis(link.st_ctim));
-  }
-
   absl::Status Link(const std::string& from, const std::string& to) override {
     return link(from.c_str(), to.c_str()) < 0 ? ErrnoStatus(errno, from) : absl::OkStatus();
   }

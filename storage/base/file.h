@@ -81,8 +81,6 @@ class FileSystem {
   virtual absl::StatusOr<bool> IsLocked(const std::string& path) = 0;
   // When a file was last changed, in milliseconds since 1970; 0 if that is not known.
   virtual int64_t ModifiedAt(const std::string& /*path*/) { return 0; }
-  // Likewise, when it was last written, renamed or given other attributes. A copy cannot preserve this time.
-  virtual int64_t ChangedAt(const std::string& /*path*/) { return 0; }
   // Gives a file a second name (a hard link). NotFound if there is no such file.
   virtual absl::Status Link(const std::string& /*from*/, const std::string& to) {
     return absl::UnimplementedError(to + ": hard links are not supported");
