@@ -320,7 +320,7 @@ Finding LostShard(const Cluster& cluster, NodeIndex node) {
       kLostShard};
   if (configuration != nullptr && CommitsInMemory(cluster)) {
     finding.fix =
-        "If one of them is still running, reconnect it. Do not restart it, because with write-commit quorum-memory a "
+        "If one of them is still running, reconnect it. Do not restart it, because in this shard a "
         "copy ends with its process. Start those that have ended, and ask again. Only if none of them will return, "
         "assign the slots to another primary.";
   } else if (configuration != nullptr) {

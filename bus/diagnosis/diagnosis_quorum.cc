@@ -92,9 +92,12 @@ Finding NoInSyncCopy(const Cluster& cluster, const Shard& shard, const std::stri
       " A node keeps a corrupt AOF as appendonlydir.damaged-N, which is not compared here and may have more keys: "
       "check it with skein-aof export --salvage.";
   if (CommitsInMemory(cluster)) {
-    finding.fix =
-        "With write-commit quorum-memory, a copy ends with its process. For a cache, "
-        "cluster-replace-lost-shards yes on every node starts such a shard again once all its nodes are running.";
+    finding.fix = "In this shard, a copy ends with its process.";
+    if (!GovernedMode(cluster).unattended) {
+      finding.fix +=
+          " For a cache, cluster-replace-lost-shards yes on every node starts such a shard again once all its nodes "
+          "are running.";
+    }
     if (!missing.empty())
       absl::StrAppend(&finding.fix, " Reconnect ", cluster.Names(missing), " without a restart if you can.");
   }
@@ -121,8 +124,8 @@ Finding NoCopyAnswers(const Cluster& cluster, const Nodes& silent, const std::st
           absl::StrCat(cluster.Names(silent),
                        " may be running but has not answered. Check the process and its network, "
                        "and ask again after a node timeout.",
-                       CommitsInMemory(cluster) ? " Do not restart a node that is still running, because with "
-                                                  "write-commit quorum-memory a copy ends with its process."
+                       CommitsInMemory(cluster) ? " Do not restart a node that is still running, because in "
+                                                  "this shard a copy ends with its process."
                                                 : ""),
           {},
           "Nothing.",
@@ -324,7 +327,7 @@ void CheckMode(const Cluster& cluster, Findings* out) {
   if (quorum.state == QuorumState::kStopping) {
     out->push_back({kRisk,
                     "quorum-stopping",
-                    "write-commit quorum is being switched off: " + quorum.waiting_for,
+                    "lossless failover is being switched off: " + quorum.waiting_for,
                     "Wait, and resolve the other findings. A failover can already lose writes in the other shards.",
                     {cluster.Command(0, "CLUSTER GETSLOTMIGRATIONS")}});
     return;

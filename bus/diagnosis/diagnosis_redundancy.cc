@@ -131,7 +131,7 @@ Finding WithMoreVotes(const Cluster& cluster, const Domains& domains, const std:
     });
   }
   if (chooses_voters) {
-    absl::StrAppend(&finding.fix, "add nodes with ", governed ? "write-commit quorum" : "cluster-witness yes",
+    absl::StrAppend(&finding.fix, "add nodes with ", governed ? "the same write-commit mode" : "cluster-witness yes",
                     " there. Shards choose their voters by themselves.");
     finding.commands = {cluster.Command(0, "CLUSTER MEET NEW_HOST NEW_PORT")};
   } else {

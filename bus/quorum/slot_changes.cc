@@ -63,7 +63,7 @@ std::string SlotChanges::Expect(const Configuration& saved, Transfer transfer) {
     return known != nullptr && known->stage == Stage::kExpected ? "" : "ERR the migration has ended";
   }
   const ConfigurationPtr source = groups_->Newest(transfer.peer_group);
-  if (source == nullptr || source->ended) return "TRYAGAIN write-commit quorum is not in force for the source";
+  if (source == nullptr || source->ended) return "TRYAGAIN the write-commit mode is not in force for the source yet";
   if (!Contains(*source, transfer.slots) || Overlap(saved.slots, transfer.slots)) {
     return "TRYAGAIN the slots do not belong to the source";
   }

@@ -29,7 +29,7 @@ std::string QuorumCensus::WaitingFor() const {
     return absl::StrCat("the shard of ", governed_owner_, " must end its migrations and reach a majority");
   }
   if (state() != QuorumState::kStarting) return "";
-  if (!without_.empty()) return absl::StrCat("node ", without_, " does not have write-commit quorum");
+  if (!without_.empty()) return absl::StrCat("node ", without_, " does not have write-commit quorum or in-sync");
   if (other_owner_.empty()) return "no slots are assigned";
   return absl::StrCat("primary ", other_owner_, " must end its migrations and reach a majority");
 }

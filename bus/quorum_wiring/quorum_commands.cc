@@ -56,7 +56,7 @@ std::string QuorumCommands::WhyRefused(const OperatorCommand& command) const {
     for (const SlotRange range : c->ranges) {
       for (uint32_t slot = range.first; slot <= range.last && slot < kSlots; ++slot) {
         if (own_->slots().claimed()[slot] || !GovernsOwnerOf(static_cast<uint16_t>(slot))) continue;
-        return absl::StrCat("ERR With write-commit quorum, only its owner can delete slot ", slot,
+        return absl::StrCat("ERR With this write-commit mode, only its owner can delete slot ", slot,
                             ". If that shard is lost, use CLUSTER FORGET on its nodes");
       }
     }
@@ -151,7 +151,7 @@ std::string QuorumCommands::Step(const TransferCommand& c, const Node* peer) {
   if (c.step == TransferStep::kExpect && (leader == nullptr || leader->ending())) {
     if (FindTransfer(own_->transfers(), *id) != nullptr) return kChanged;
     AwaitFounding();
-    return "TRYAGAIN write-commit quorum is not in force for the target";
+    return "TRYAGAIN the write-commit mode is not in force for the target yet";
   }
   if (leader == nullptr || leader->ending() || (c.step != TransferStep::kExpect && c.term != leader->saved().term)) {
     return kChanged;

@@ -24,7 +24,7 @@ Transfers ToRecordTransfers(const std::vector<quorum::Transfer>& transfers) {
 }
 
 std::string Summary(const quorum::Configuration& configuration) {
-  if (configuration.ended) return "write-commit quorum has ended for this shard";
+  if (configuration.ended) return "this shard has returned to asynchronous failover";
   const auto abbreviated = [](std::string* out, const NodeId& id) { out->append(id.Hex(), 0, 8); };
   const auto member = [&](std::string* out, const quorum::Member& m) { abbreviated(out, m.node); };
   return absl::StrCat("primary ", configuration.primary.Hex().substr(0, 8), ", in sync ",

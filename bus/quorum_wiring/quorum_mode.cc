@@ -427,7 +427,8 @@ void QuorumMode::UpdateStatus() {
   if (replaced_lease_ != replaces_lease()) parts_.dirty->lease = parts_.dirty->check_state = true;
   if (shown_->state == *state_) return;
   state_ = shown_->state;
-  parts_.out->Note(EventKind::kQuorum, absl::StrCat("write-commit quorum is ", QuorumStateName(shown_->state)));
+  parts_.out->Note(EventKind::kQuorum,
+                   absl::StrCat("lossless failover (cluster_quorum_state) is ", QuorumStateName(shown_->state)));
 }
 
 uint64_t QuorumMode::StalledMs() const {
