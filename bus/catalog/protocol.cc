@@ -195,12 +195,12 @@ bool Protocol::Forgotten() const {
 
 bool Protocol::ClusterDeclines() const {
   if (!acceptor_.state().empty() || CountHolders() != 0) return false;
-  bool off = false;
-  for (const auto& [id, peer] : peers_.all()) {
-    if (!peer.heard && !peer.failing) return false;
-    off = off || peer.off();
-  }
-  return off;
+  return HeardFromAll() && std::ranges::any_of(peers_.all(), [](const auto& member) { return member.second.off(); });
+}
+
+bool Protocol::HeardFromAll() const {
+  return std::ranges::all_of(peers_.all(),
+                             [](const auto& member) { return member.second.heard || member.second.failing; });
 }
 
 std::string Protocol::Decline(std::string_view bytes) {

@@ -66,8 +66,10 @@ class Protocol {
   // Whether most slot owners have removed this node, so that changes no longer reach it.
   bool Forgotten() const;
   // Whether no member has a state, and the first one cannot be created because a member has sharing turned off. It is
-  // false until every member that is not failing has reported.
+  // false until HeardFromAll.
   bool ClusterDeclines() const;
+  // Whether every member that is not failing has reported.
+  bool HeardFromAll() const;
   const Saved& saved() const { return acceptor_.saved(); }
 
   // Returns the reply that a node with cluster-shared-state off sends to a message, or "" if no reply is needed.

@@ -4,6 +4,7 @@
 
 #include "node/catalog/member_login.h"
 #include "node/catalog/runner.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 namespace {
@@ -17,12 +18,29 @@ CatalogService::~CatalogService() { Stop(); }
 
 absl::Status CatalogService::Open(uint64_t noted_round) {
   if (!parts_.node->config()->cluster_enabled) return absl::OkStatus();
-  runner_ = std::make_unique<CatalogRunner>(&parts_, &applier_, &baseline_, [this](const CatalogReport& report) {
-    const storage::MutexLock lock(&mutex_);
-    report_ = report;
-    may_forward_.store(report.vouches, std::memory_order_release);
-  });
+  runner_ = std::make_unique<CatalogRunner>(&parts_, &applier_, &baseline_,
+                                            [this](const CatalogReport& report) { Publish(report); });
   return runner_->Open(noted_round);
+}
+
+void CatalogService::Publish(const CatalogReport& report) {
+  const storage::MutexLock lock(&mutex_);
+  report_ = report;
+  const bool forgotten = report.active && report.joining;
+  const bool settled = (report.active && report.vouches) || report.blocked || forgotten;
+  if (settled || report.state == "off") settling_.End();
+  may_forward_.store(report.vouches, std::memory_order_release);
+  settled_.store(settled, std::memory_order_release);
+}
+
+bool CatalogService::IsSettling() {
+  if (settled_.load(std::memory_order_acquire)) [[likely]]
+    return false;
+  const ConfigPtr config = parts_.node->config();
+  const bus::TopologyPtr topology = parts_.node->topology();
+  if (!config->cluster_shared_state || topology == nullptr) return false;
+  const storage::MutexLock lock(&mutex_);
+  return running_ && !settled_.load(std::memory_order_relaxed) && settling_.Lasts(*config, *topology, ReadMonoMs());
 }
 
 void CatalogService::RestoreSettings() {
@@ -51,6 +69,7 @@ void CatalogService::Run() {
   for (int64_t wait_ms = 0;; wait_ms = runner_->Tick()) {
     Inbox inbox = Wait(wait_ms);
     runner_->Follow();
+    IsSettling();  // The period passes even if no command is waiting.
     for (const auto& [from, message] : inbox.messages) runner_->Receive(from, message);
     for (CatalogRequest& request : inbox.requests) runner_->Submit(std::move(request));
     if (inbox.stop) return runner_->Stop("this node is shutting down");
@@ -99,8 +118,7 @@ void CatalogService::Submit(CatalogRequest request) {
 bool CatalogService::shares() const {
   if (!parts_.node->config()->cluster_shared_state) return false;
   const bus::TopologyPtr topology = parts_.node->topology();
-  // The cluster gets its ID a moment after its last slot.
-  const bool formed = topology != nullptr && (!topology->cluster_id.empty() || topology->slots_assigned == bus::kSlots);
+  const bool formed = topology != nullptr && MayBeInFormedCluster(*topology);
   const storage::MutexLock lock(&mutex_);
   return report_.active || (formed && !report_.blocked);
 }

@@ -16,6 +16,7 @@
 #include "node/catalog/applier.h"
 #include "node/catalog/config_baseline.h"
 #include "node/catalog/edits.h"
+#include "node/catalog/settling.h"
 #include "storage/base/mutex.h"
 #include "storage/base/thread.h"
 
@@ -42,7 +43,8 @@ struct CatalogReport {
   uint64_t changes = 0;
   size_t users = 0, libraries = 0, voters = 0;
   std::vector<std::string> settings;
-  bool active = false, blocked = false;
+  bool active = false;
+  bool blocked = false;  // no catalog will arrive until an operator acts
   bool joining = true;   // other members have, or may have, a catalog that this node lacks
   bool locked = false;   // this node has lost its catalog, and only local users can log in
   bool vouches = false;  // see CatalogService::MayForward
@@ -74,6 +76,9 @@ class CatalogService {
   // With cluster-shared-state: whether this node knows the cluster's users, so that other nodes may trust the logins of
   // its proxy-port. It takes no lock.
   bool MayForward() const { return may_forward_.load(std::memory_order_acquire); }
+  // Whether this node may soon have the cluster's current state, or learn that there is none. Commands that depend on
+  // it wait meanwhile. It takes no lock once the node has settled.
+  bool IsSettling();
   CatalogReport report() const;
   const CatalogApplier& applier() const { return applier_; }
   // Names an entry that this node, or a change of its configuration that the cluster, has not applied. Returns an empty
@@ -91,6 +96,7 @@ class CatalogService {
     bool stop = false;
   };
 
+  void Publish(const CatalogReport& report);
   void Run();
   Inbox Wait(int64_t ms);
 
@@ -100,7 +106,7 @@ class CatalogService {
   ConfigBaseline baseline_{parts_.node};
   std::unique_ptr<CatalogRunner> runner_;  // owned by the catalog thread after Start
   storage::Thread thread_;
-  std::atomic<bool> may_forward_{false};
+  std::atomic<bool> may_forward_{false}, settled_{false};
 
   mutable storage::Mutex mutex_;
   storage::CondVar wake_;
@@ -108,6 +114,7 @@ class CatalogService {
   bool running_ ABSL_GUARDED_BY(mutex_) = false;
   Inbox inbox_ ABSL_GUARDED_BY(mutex_);
   CatalogReport report_ ABSL_GUARDED_BY(mutex_);
+  SettlingPeriod settling_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace skein::node

@@ -296,7 +296,8 @@ void CatalogRunner::Report() {
   report_.state = !enabled_ ? "off" : running ? StageName(stage) : "unformed";
   report_.waiting_for = waiting_for;
   report_.waits_long = waits_long;
-  report_.blocked = stage == Stage::kBlocked;
+  // A member that has yet to report may have a state, which would replace a change that was made on this node alone.
+  report_.blocked = stage == Stage::kBlocked && protocol_->HeardFromAll();
   report_.vouches = (informed_ || never_forms) && !lacks_state;
   report_.joining = enabled_ && (forgotten || !report_.active) && !report_.vouches;
   publish_(report_);

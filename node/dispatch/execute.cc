@@ -66,6 +66,8 @@ Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
   if (Refuse(s, p, argv)) return Outcome::kDone;
   if (s.queuing() && IsQueued(p)) return transactions_.Queue(s, p, argv);
   if (p.info->word != TransactionWord::kNone) return transactions_.Execute(s, p, argv);
+  if (parts_.loop->config().cluster_shared_state && parts_.forward->AwaitSharedState(s, p.spec(), argv))
+    return Outcome::kAgain;
   if (p.kind == Prepared::Kind::kSession || AsksOwners(s, p, argv, parts_.loop->config()))
     return ExecuteOnSession(s, p, argv);
   return p.kind == Prepared::Kind::kAllShards || p.info->script ? ExecuteUnit(s, p, argv) : ExecuteOnShard(s, p, argv);

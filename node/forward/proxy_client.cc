@@ -45,6 +45,10 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
   if (local && (transaction_ == nullptr || IsCommand(spec, "quit") || IsCommand(spec, "reset"))) return RunLocally(c);
   // The dispatcher has the error for a subscriber.
   if (s_.st.subscribed() && s_.st.resp == 2 && route != Route::kSubscribe) return RunLocally(c);
+  const bool lacks_users = LacksCurrentUsers();
+  if (lacks_users) [[unlikely]] {
+    if (const std::optional<Outcome> waits = AwaitUsers()) return waits;
+  }
   ++p.info->forwarded;  // Refuse takes this back.
   if (!s_.st.account->needs_no_check()) {
     if (const std::optional<Outcome> refused = Authorize(c)) return refused;
@@ -52,8 +56,7 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
   s_.last_spec = &spec;
   if (context_->peers->epoch() == 0) [[unlikely]]
     return Refuse(c, kLoading);
-  // Owners trust this node's logins.
-  if (context_->loop->config().cluster_shared_state && !context_->node->catalog()->MayForward()) [[unlikely]]
+  if (lacks_users) [[unlikely]]
     return Refuse(c, kAwaitsSharedUsers);
   if (closed && (route == Route::kKeys || route == Route::kSplit || CoversDatabase(spec))) [[unlikely]]
     return Refuse(c, kDatabaseChanging);
@@ -85,6 +88,20 @@ Outcome ProxyClient::Reselect(uint32_t id) {
 
 Outcome ProxyClient::Await(bool until_empty) {
   queue_.Await(until_empty);
+  return Outcome::kAgain;
+}
+
+bool ProxyClient::LacksCurrentUsers() const {
+  return context_->loop->config().cluster_shared_state && !context_->node->catalog()->MayForward();
+}
+
+std::optional<Outcome> ProxyClient::AwaitUsers() {
+  // The node may have settled, or turned sharing off, since the caller has looked.
+  CatalogService& catalog = *context_->node->catalog();
+  if (!catalog.IsSettling() && !catalog.MayForward() && context_->node->config()->cluster_shared_state)
+    return std::nullopt;
+  if (!queue_.empty()) return Await(/*until_empty=*/true);
+  context_->agenda->RetryLater(s_);
   return Outcome::kAgain;
 }
 

@@ -65,6 +65,10 @@ class ProxyClient final : public ScheduledRelay {
   Outcome Reselect(uint32_t id);
   Outcome Await(bool until_empty);
   Outcome Refuse(const Command& c, std::string_view error);
+  // Owners trust this node's logins, so it forwards nothing while its users may be outdated.
+  bool LacksCurrentUsers() const;
+  // Returns nullopt if waiting is of no use any more.
+  std::optional<Outcome> AwaitUsers();
   // Returns nullopt if the command is allowed.
   std::optional<Outcome> Authorize(const Command& c);
   std::optional<Outcome> RunLocally(const Command& c);

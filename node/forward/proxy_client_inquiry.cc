@@ -24,6 +24,11 @@ std::optional<Outcome> ProxyClient::AskPeers(const Command& c) {
   if (s_.st.peer_answers != nullptr) return std::nullopt;  // the dispatcher has postponed the command
   if (inquiry_ == nullptr) {
     if (!NeedsPeers(c)) return std::nullopt;
+    const bool lacks_users = LacksCurrentUsers();
+    // INFO must answer at once, because monitoring depends on it.
+    if (lacks_users && c.policy.subject != Subject::kKeyspace) {
+      if (const std::optional<Outcome> waits = AwaitUsers()) return waits;
+    }
     if (!s_.st.account->needs_no_check()) {
       if (const std::optional<Outcome> refused = Authorize(c)) return refused;
     }
@@ -31,7 +36,7 @@ std::optional<Outcome> ProxyClient::AskPeers(const Command& c) {
     const char* refusal = nullptr;
     if (context_->peers->epoch() == 0) {
       refusal = kLoading;
-    } else if (context_->loop->config().cluster_shared_state && !context_->node->catalog()->MayForward()) {
+    } else if (lacks_users) {
       refusal = kAwaitsSharedUsers;
     } else if (subject == Subject::kScripts) {
       return SendToAll(c);

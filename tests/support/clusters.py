@@ -40,7 +40,7 @@ def form(nodes: Iterable[Node], roles: str = "") -> list[Node]:
         _await_link(replica)
         _await_listed_as_replica(replica, nodes)
     for node in nodes:
-        node.await_forwarding()
+        node.await_sharing()
     return nodes
 
 
@@ -56,7 +56,7 @@ def join(nodes: list[Node], newcomer: Node, primary: Node | None = None) -> Node
     introduce(nodes[0], [newcomer.start()])
     nodes.append(newcomer)
     await_whole(nodes)
-    newcomer.await_forwarding()
+    newcomer.await_sharing()
     if primary is not None:
         newcomer.call("CLUSTER", "REPLICATE", primary.node_id())
         _await_link(newcomer)

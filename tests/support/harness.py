@@ -71,15 +71,18 @@ class Node(launcher.Server):
         super().await_start()
         if self.wants_all_slots:
             self.take_all_slots()
-        if self.directives.get("cluster_bootstrap") == "yes":
-            self.await_forwarding()
+        if self.directives.get("cluster_bootstrap") == "yes" and self.directives.get("proxy_port"):
+            self.await_sharing()
         return self
 
-    def await_forwarding(self) -> None:
-        """After a node has joined, its proxy-port replies LOADING until it knows the cluster's users."""
-        if self.directives.get("proxy_port") and "cluster_shared_state" not in self.directives:
+    def await_sharing(self) -> None:
+        """Waits until a member that decides for itself whether it shares has done so, and has the shared state.
+
+        Commands would wait for that too. But a test that stops a node at once must not depend on how far it had got.
+        """
+        if IS_SKEIN and self.binary == BINARY and "cluster_shared_state" not in self.directives:
             self.await_condition(lambda: re.match(rb"state:(active|blocked|off)",
-                                                  self.call("CLUSTER", "SHARED-STATE", "STATUS")), "does not forward")
+                                                  self.call("CLUSTER", "SHARED-STATE", "STATUS")), "is still joining")
 
 
 def spread(count):

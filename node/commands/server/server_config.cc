@@ -10,6 +10,7 @@
 #include "node/api/node.h"
 #include "node/api/session.h"
 #include "node/catalog/catalog_service.h"
+#include "node/catalog/command_wait.h"
 #include "node/catalog/implied_sharing.h"
 #include "node/commands/help.h"
 #include "node/commands/rows.h"
@@ -82,6 +83,13 @@ void SetWithSharedPassword(Call& call, const ConfigPairs& pairs, const std::stri
   call.node->settings().SetAfter(pairs, change_password, done);
 }
 
+// Whether the node is about to receive its first shared state, whose settings would replace the new values.
+bool WouldBeOverridden(const Call& call) {
+  if (!SharesState(call) || !NamesSharedSetting(*call.config, call.argv)) return false;
+  const CatalogReport report = call.node->catalog()->report();
+  return report.joining && !report.active && !report.locked;
+}
+
 void ConfigSetCommand(Call& call) {
   if (call.argv.size() % 2 != 0) return WrongArity(*call.spec, call.reply);
   ConfigPairs pairs;
@@ -96,6 +104,8 @@ void ConfigSetCommand(Call& call) {
   if (changed->cluster_shared_state && !CanShareState(*changed) && call.node->catalog()->report().active) {
     return call.reply->Error(std::string(SetFailed(pairs.back().first, kSharingNeedsTrust).message()));
   }
+  if (changed->cluster_shared_state && WouldBeOverridden(call))
+    return call.reply->Error("TRYAGAIN This node is joining a cluster, and has not received its settings yet");
   const auto is_password = [](const auto& pair) { return SameName(pair.first, "requirepass"); };
   const bool shared_password = std::ranges::any_of(pairs, is_password) && SharesUser(call, kDefaultUser);
   const bool switches_aof = changed->appendonly != config->appendonly;
