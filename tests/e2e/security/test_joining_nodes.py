@@ -132,14 +132,20 @@ def test_a_change_stays_on_a_node_that_joins_a_cluster_without_sharing(make_node
     assert accepts(pair.newcomer, "new", "one") and not accepts(pair.member, "new", "one")
 
 
+def test_a_user_that_is_created_right_after_add_node_exists_on_all_nodes(make_node: proxies.MakeNode) -> None:
+    member, = clusters.form([make_node(cluster_secret=SECRET)])
+    newcomer = make_node(cluster_secret=SECRET).start()
+    harness.run(["redis-cli", "--cluster", "add-node", *("127.0.0.1:%d" % node.port for node in (newcomer, member))])
+    assert newcomer.call(*CHANGES[0]) == b"OK"
+    assert accepts(member, "new", "one") and accepts(newcomer, "new", "one")
+
+
 def test_a_change_during_the_creation_reaches_all_nodes(make_node: proxies.MakeNode) -> None:
     first, second = nodes = clusters.start(make_node(cluster_secret=SECRET) for _ in range(2))
     second.call("CLUSTER", "ADDSLOTSRANGE", 101, 16383)
     first.call("CLUSTER", "ADDSLOTSRANGE", 0, 100)
     with resp.Client(first.port, timeout=30) as client:
-        client.send(*CHANGES[0])
-        first.call("CLUSTER", "MEET", "127.0.0.1", second.port)
-        assert client.reply() == b"OK"
+        assert client.pipeline([("CLUSTER", "MEET", "127.0.0.1", second.port), CHANGES[0]]) == [b"OK", b"OK"]
     await_status(nodes, state="active", users=2)
 
 
