@@ -77,6 +77,7 @@ class EngineCore final : public Engine, private MemberEvents, private OwnStatus 
   void OnTick();
   void OnOperator(const OperatorEvent& event);
   void RunHeldCommands();
+  void RunPostponedCommands();
   void Finish();
   void AdvanceTransfers();
   bool MayChangeShard() const { return !elections_.FailoverInProgress() && quorum_.MayLeaveGroup(); }

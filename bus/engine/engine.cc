@@ -120,6 +120,7 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
   const auto* message = std::get_if<MessageEvent>(&event);
   promises_.BeginStep(message != nullptr && (message->message->has_ping() || message->message->has_pong()));
   std::visit(Visitor{this}, event);
+  RunPostponedCommands();
   Finish();
   out_.Close();
 }

@@ -74,4 +74,14 @@ void EngineCore::RunHeldCommands() {
   for (const OperatorEvent& event : held_.TakeReady()) OnOperator(event);
 }
 
+void EngineCore::RunPostponedCommands() {
+  if (dirty_.owners) return;  // they would see outdated owners
+  for (const OperatorEvent& event : quorum_.TakeReadyCommands()) OnOperator(event);
+  // The command that has asked for this runs in the next step, when the slots have no owner.
+  for (const NodeId& id : quorum_.TakeLostNodes()) {
+    heartbeat_only_ = false;
+    identity_.Forget(table_.Find(id), "its shard has failed, and CLUSTER ADDSLOTS takes one of its slots");
+  }
+}
+
 }  // namespace skein::bus

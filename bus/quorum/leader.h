@@ -28,6 +28,8 @@ class Leader {
   void OnSaved(ConfigurationPtr saved);
   // Proposes the next change, unless one is undecided or not yet saved. Returns the removals that it has proposed.
   std::vector<InSyncSet::Removal> Tend(const Wishes& wishes);
+  // The next proposal chooses the voters again, however recently that was done.
+  void ReviewVoters() { next_voters_ms_ = 0; }
 
   const Configuration& saved() const { return *saved_; }
   InSyncSet& in_sync() { return in_sync_; }

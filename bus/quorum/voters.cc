@@ -51,29 +51,31 @@ std::vector<EligibleNode> Spread(const std::vector<EligibleNode>& nodes, size_t 
     options.push_back({&node, node.location.zone == main_zone, node.location.host == main_host});
   }
   // Owners get the majority if they can, because the default mode also survives the loss of all replicas.
-  size_t others_left = (count - 1) / 2;
+  size_t owners_missing = (count + 1) / 2;
   std::vector<EligibleNode> chosen;
   const auto cost = [&](const Option& o) {
     const bool gives_host_majority = 2 * (o.voters.host + 1) > chosen.size() + 1;
     return std::tuple(o.voters.zone >= domain_limit, o.voters.host >= domain_limit, o.node->suspected,
                       gives_host_majority, o.voters.zone, !o.in_main_zone, o.voters.host, !o.on_main_host,
-                      !o.node->witness, !o.node->owner && others_left == 0, o.node->id);
+                      !o.node->witness, !o.node->owner && owners_missing != 0, o.node->id);
   };
   while (chosen.size() < count) {
     const auto best = std::ranges::min_element(options, {}, cost);
     const EligibleNode& voter = chosen.emplace_back(*best->node);
     options.erase(best);
-    others_left -= !voter.owner && others_left != 0;
+    owners_missing -= voter.owner && owners_missing != 0;
     for (Option& option : options) option.voters.Count(option.node->location, voter.location);
   }
   return chosen;
 }
 
-// The length of the longest odd prefix that survives the loss of any zone and any host, as far as one does.
-size_t BestVoterCount(std::span<const EligibleNode> spread) {
+// The length of the longest odd prefix that survives the loss of any zone and any host, as far as one does. It
+// exceeds `enough` only if that survives more.
+size_t BestVoterCount(std::span<const EligibleNode> spread, size_t enough) {
   size_t best = kFewestVoters;
   for (size_t count = best + 2; count <= spread.size(); count += 2) {
-    if (Weakness(spread.first(count)) <= Weakness(spread.first(best))) best = count;
+    const std::pair<bool, bool> longer = Weakness(spread.first(count)), shorter = Weakness(spread.first(best));
+    if (longer < shorter || (longer == shorter && count <= enough)) best = count;
   }
   return best;
 }
@@ -99,6 +101,10 @@ std::vector<EligibleNode> KeepSpread(std::vector<EligibleNode> chosen, const std
 }  // namespace
 
 std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector<EligibleNode> nodes) {
+  // The owners are a majority of this many voters. Suspected owners count, so that a failover does not change the
+  // number. Fewer than three owners could not replace one of themselves, so they need all other nodes.
+  const size_t owners = static_cast<size_t>(std::ranges::count(nodes, true, &EligibleNode::owner));
+  const size_t enough = owners >= kFewestVoters ? 2 * owners - 1 : kMaxVoters;
   std::erase_if(nodes, [&](const EligibleNode& node) {
     return (!node.connected || node.suspected) && !configuration.HasVoter(node.id);
   });
@@ -109,7 +115,7 @@ std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector
   }
   const size_t running = static_cast<size_t>(std::ranges::count(nodes, false, &EligibleNode::suspected));
   std::vector<EligibleNode> chosen = Spread(nodes, std::clamp(running, kFewestVoters, kMaxVoters));
-  const size_t count = BestVoterCount(chosen);
+  const size_t count = BestVoterCount(chosen, enough);
   if (count < configuration.voters.size()) {
     // Nodes that fail together are not suspected at the same moment, and must not end up as the majority.
     for (EligibleNode& node : nodes) node.suspected |= !node.connected;

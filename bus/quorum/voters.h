@@ -23,8 +23,9 @@ struct EligibleNode {
 };
 
 // An odd number of voters, at most kMaxVoters; sorted. They are spread over the zones and then the hosts, and there are
-// fewer than possible if that keeps a zone or host from having a majority. Suspected voters stay as far as that
-// requires, and three voters stay while there are three nodes. A single voter is the primary, if `nodes` has it.
+// fewer than possible if that keeps a zone or host from having a majority, or lets three or more owners have it.
+// Suspected voters stay as far as the spread requires, and three voters stay while there are three nodes. A single
+// voter is the primary, if `nodes` has it.
 std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector<EligibleNode> nodes);
 
 }  // namespace skein::bus::quorum

@@ -61,6 +61,53 @@ TEST(ChooseVoters, OwnersGetTheMajority) {
   }
 }
 
+// The owners have the highest IDs. Node i is in domain i % `domains`.
+TEST(ChooseVoters, OwnersWithSeveralReplicasHaveTheMajorityAndNoDomainHasIt) {
+  constexpr std::string_view kNames[] = {"a", "b", "c"};
+  for (const auto domain : {&Location::zone, &Location::host}) {
+    for (const int domains : {1, 3}) {
+      for (const int owners : {3, 4, 5, 6, 12, 50}) {
+        SCOPED_TRACE(testing::Message() << owners << " owners in " << domains << " domains");
+        std::vector<EligibleNode> nodes = Running(4 * owners);
+        for (int i = 0; i < 4 * owners; ++i) {
+          nodes[i].location.*domain = kNames[i % domains];
+          nodes[i].owner = i >= 3 * owners;
+        }
+        const std::vector<NodeId> voters = Choose(FirstConfiguration(0), nodes);
+        const auto have_majority = [&](const auto& counts) {
+          const auto votes = [&](const auto& n) { return counts(n) && std::ranges::binary_search(voters, n.id); };
+          return 2 * std::ranges::count_if(nodes, votes) > std::ssize(voters);
+        };
+        EXPECT_EQ(voters.size(), std::min<size_t>(2 * owners - 1, kMaxVoters));
+        EXPECT_TRUE(have_majority([](const auto& n) { return n.owner; }));
+        for (const std::string_view name : kNames) {
+          EXPECT_TRUE(domains == 1 || !have_majority([&](const auto& n) { return n.location.*domain == name; }));
+        }
+      }
+    }
+  }
+}
+
+TEST(ChooseVoters, OwnersNeverCostTheSurvivalOfAZoneOrHost) {
+  constexpr std::string_view kZones[] = {"a", "b", "c"}, kHosts[] = {"1", "2", "3", "4", "5", "6"};
+  Random random(1);
+  for (int round = 0; round < 500; ++round) {
+    std::vector<EligibleNode> nodes = Running(7 + static_cast<int>(random.Below(12)));
+    for (size_t i = 0; i < nodes.size(); ++i) {
+      const size_t host = i < 3 ? 2 * i : random.Below(1 + random.Below(6));
+      nodes[i].location = {kZones[host / 2], kHosts[host]};
+    }
+    for (int i = 0; i < 4; ++i) nodes[random.Below(nodes.size())].owner = true;
+    const std::vector<NodeId> voters = Choose(FirstConfiguration(0), nodes);
+    for (const std::string_view zone : kZones) {
+      const auto votes_there = [&](const EligibleNode& node) {
+        return node.location.zone == zone && std::ranges::binary_search(voters, node.id);
+      };
+      EXPECT_LT(2 * std::ranges::count_if(nodes, votes_there), std::ssize(voters)) << "round " << round;
+    }
+  }
+}
+
 TEST(ChooseVoters, AWitnessIsPreferred) {
   std::vector<EligibleNode> nodes = Running(4);
   nodes[3].witness = true;

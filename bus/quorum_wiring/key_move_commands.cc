@@ -108,7 +108,7 @@ bool KeyMoveCommands::OnDeleteSlots(uint64_t request, const std::vector<SlotRang
     const quorum::Transfer* const move = FindOpen(*slot);
     if (move == nullptr || move->stage == MoveStage::kOffered) return false;
     disowned_.insert(move->id);
-  } else if (!owner->reachable()) {
+  } else if (!owner->reachable() && !parts_.commands->NoteDeletion(*slot)) {
     return false;  // the refusal explains how to give up a lost shard
   }
   parts_.out->Reply(request);

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "bus/quorum/voters.h"
 
 namespace skein::bus {
 namespace {
@@ -17,6 +18,11 @@ constexpr int64_t kVerdictsEveryMs = 250;
 // A primary that has stopped is suspected, but still votes.
 bool IsAnswering(const Node& node) { return node.reachable() || (node.link() != 0 && node.stalled_ms != 0); }
 
+bool HasAnsweringNode(const NodeTable& table, const NodeId& group) {
+  return std::ranges::any_of(table.all(),
+                             [&](const auto& n) { return n->record().shard_id == group && IsAnswering(*n); });
+}
+
 // A running node of a shard with slots that has no majority without `voter`, or null.
 const Node* NeedsVoteOf(const NodeTable& table, const quorum::Acceptor& groups, const Node& voter) {
   const auto in_force = [&](const Node& node) {
@@ -24,10 +30,8 @@ const Node* NeedsVoteOf(const NodeTable& table, const quorum::Acceptor& groups, 
     return c != nullptr && !c->ended && !c->slots.empty() ? c : nullptr;
   };
   // A lost shard is given up by forgetting its nodes, and a node whose address has been reused does not return.
-  const auto survives = [&](const auto& n) {
-    return n->record().shard_id == voter.record().shard_id && IsAnswering(*n);
-  };
-  if (voter.no_address || (in_force(voter) != nullptr && std::ranges::none_of(table.all(), survives))) return nullptr;
+  if (voter.no_address || (in_force(voter) != nullptr && !HasAnsweringNode(table, voter.record().shard_id)))
+    return nullptr;
   for (const auto& node : table.all()) {
     const quorum::ConfigurationPtr c = in_force(*node);
     if (c == nullptr || !c->HasVoter(voter.id()) || !IsAnswering(*node)) continue;
@@ -47,57 +51,149 @@ bool QuorumCommands::GovernsOwnerOf(uint16_t slot) const {
   return owner != nullptr && Governed(*groups_, owner->record().shard_id);
 }
 
-std::string QuorumCommands::WhyRefused(const OperatorCommand& command) const {
-  if (const auto* c = std::get_if<ForgetCommand>(&command)) return WhyNotForget(*c);
+bool QuorumCommands::RefuseOrPostpone(const OperatorEvent& event) {
+  Obstacle obstacle = FindObstacle(event.command);
+  const auto* const reset = std::get_if<ResetCommand>(&event.command);
+  if (reset != nullptr && obstacle.error.empty() && !(reset->has_keys && own_->record().primary_id().empty())) {
+    departures_->Begin(*groups_);
+    obstacle = FindObstacle(event.command);
+  }
+  if (obstacle.wait_ms != 0) {
+    postponed_.push_back({event, clock_.now()});
+    return true;
+  }
+  if (obstacle.error.empty()) return false;
+  out_->Fail(event.request, std::move(obstacle.error));
+  return true;
+}
+
+std::vector<OperatorEvent> QuorumCommands::TakeReady() {
+  std::vector<OperatorEvent> ready;
+  std::erase_if(postponed_, [&](const Postponed& postponed) {
+    Obstacle obstacle = FindObstacle(postponed.event.command);
+    if (clock_.now() - postponed.since_ms < obstacle.wait_ms) return false;
+    if (obstacle.error.empty()) {
+      ready.push_back(postponed.event);
+    } else {
+      out_->Fail(postponed.event.request, std::move(obstacle.error));
+    }
+    return true;
+  });
+  return ready;
+}
+
+QuorumCommands::Obstacle QuorumCommands::FindObstacle(const OperatorCommand& command) const {
+  if (const auto* c = std::get_if<ForgetCommand>(&command)) return FindObstacle(*c);
   if (const auto* c = std::get_if<AddSlotsCommand>(&command)) {
-    if (std::string why = WhyNotAssign(c->ranges); !why.empty()) return why;
+    if (Obstacle obstacle = FindObstacle(*c); !obstacle.error.empty()) return obstacle;
   }
   if (const auto* c = std::get_if<DelSlotsCommand>(&command)) {
     for (const SlotRange range : c->ranges) {
       for (uint32_t slot = range.first; slot <= range.last && slot < kSlots; ++slot) {
         if (own_->slots().claimed()[slot] || !GovernsOwnerOf(static_cast<uint16_t>(slot))) continue;
-        return absl::StrCat("ERR With write-commit quorum, only its owner can delete slot ", slot,
-                            ". If that shard is lost, use CLUSTER FORGET on its nodes");
+        return {absl::StrCat("ERR With write-commit quorum, only its owner can delete slot ", slot,
+                             ". If that shard is lost, use CLUSTER FORGET on its nodes")};
       }
     }
   }
-  if (!group_->governed()) return "";
-  const quorum::ConfigurationPtr configuration = group_->newest();
-  const bool changes_slots = std::holds_alternative<AddSlotsCommand>(command) ||
-                             std::holds_alternative<DelSlotsCommand>(command) ||
-                             std::holds_alternative<FlushSlotsCommand>(command);
-  if (changes_slots && own_->record().primary_id().empty() &&
-      (group_->leader() == nullptr || group_->leader()->ending())) {
-    return "TRYAGAIN This node is not the elected primary of its shard at the moment";
+  if (group_->governed()) {
+    const bool changes_slots = std::holds_alternative<AddSlotsCommand>(command) ||
+                               std::holds_alternative<DelSlotsCommand>(command) ||
+                               std::holds_alternative<FlushSlotsCommand>(command);
+    if (changes_slots && own_->record().primary_id().empty() &&
+        (group_->leader() == nullptr || group_->leader()->ending())) {
+      return {"TRYAGAIN This node is not the elected primary of its shard at the moment", kDecisionMs};
+    }
+    if (std::string why = WhyNotLeave(command); !why.empty()) return {std::move(why)};
   }
-  return WhyNotLeave(command);
+  const bool departs = std::holds_alternative<ResetCommand>(command) && departures_->Waits(*groups_);
+  return {"", departs ? VoterDepartures::kWaitMs : 0};
+}
+
+QuorumCommands::Obstacle QuorumCommands::FindObstacle(const AddSlotsCommand& c) const {
+  if (const Node* const owner = OwnerToGiveUp(c)) {
+    return {absl::StrCat("ERR No majority has confirmed the failure of ", Name(*owner),
+                         ". If its shard is lost, first use CLUSTER FORGET on all its nodes"),
+            kDecisionMs + 2 * clock_.timeout()};
+  }
+  // A running shard may have deleted the slots just now.
+  if (const Node* const holder = FindHolder(c.ranges))
+    return {WhyNotAssign(c.ranges), holder->reachable() ? kDecisionMs : 0};
+  if (!group_->governed() || group_->leader() == nullptr) return {};
+  const std::vector<SlotRange> deleted = ToRanges(ToSet(group_->newest()->slots) & ~own_->slots().kept());
+  if (std::ranges::none_of(c.ranges, [&](SlotRange range) { return Overlap(deleted, {range}); })) return {};
+  return {"TRYAGAIN The voters of this shard have not yet accepted the deletion of these slots", kDecisionMs};
 }
 
 // Slots look unassigned when their primary is unknown, but its group may still hold their keys.
-std::string QuorumCommands::WhyNotAssign(const std::vector<SlotRange>& slots) const {
+const Node* QuorumCommands::FindHolder(const std::vector<SlotRange>& slots) const {
   for (const auto& node : table_->all()) {
     const quorum::ConfigurationPtr holder = groups_->Newest(node->record().shard_id);
     if (holder == nullptr || holder->ended || holder->group == group_->id()) continue;
     for (const SlotRange range : slots) {
-      if (range.first >= kSlots || slots_->owner[range.first] != kNobody || !Overlap(holder->slots, {range})) continue;
-      return absl::StrCat("ERR The slots belong to the shard of ", Name(*node),
-                          ". If that shard is lost, first use CLUSTER FORGET on all its nodes");
+      if (range.first < kSlots && slots_->owner[range.first] == kNobody && Overlap(holder->slots, {range}))
+        return node.get();
     }
   }
-  return "";
+  return nullptr;
 }
 
-std::string QuorumCommands::WhyNotForget(const ForgetCommand& c) const {
+std::string QuorumCommands::WhyNotAssign(const std::vector<SlotRange>& slots) const {
+  const Node* const holder = FindHolder(slots);
+  if (holder == nullptr) return "";
+  return absl::StrCat("ERR The slots belong to the shard of ", Name(*holder),
+                      ". If that shard is lost, first use CLUSTER FORGET on all its nodes");
+}
+
+const Node* QuorumCommands::SilentOwnerOf(uint16_t slot) const {
+  if (!GovernsOwnerOf(slot)) return nullptr;
+  const Node* const owner = table_->At(slots_->owner[slot]);
+  return HasAnsweringNode(*table_, owner->record().shard_id) ? nullptr : owner;
+}
+
+bool QuorumCommands::NoteDeletion(uint16_t slot) {
+  if (!options_->unattended || !own_->record().primary_id().empty() || SilentOwnerOf(slot) == nullptr) return false;
+  deleted_slot_ = slot;
+  return true;
+}
+
+const Node* QuorumCommands::OwnerToGiveUp(const AddSlotsCommand& c) const {
+  const bool adds_it = c.ranges.size() == 1 && c.ranges[0].first == deleted_slot_ && c.ranges[0].last == deleted_slot_;
+  return adds_it ? SilentOwnerOf(*deleted_slot_) : nullptr;
+}
+
+std::vector<NodeId> QuorumCommands::TakeLostNodes() {
+  if (deleted_slot_.has_value() && SilentOwnerOf(*deleted_slot_) == nullptr) deleted_slot_.reset();
+  for (const Postponed& postponed : postponed_) {
+    const auto* const add = std::get_if<AddSlotsCommand>(&postponed.event.command);
+    const Node* const owner = add != nullptr ? OwnerToGiveUp(*add) : nullptr;
+    // A node on the minority side of a partition must not give up a shard that is serving.
+    if (owner == nullptr || !owner->fail) continue;
+    std::vector<NodeId> nodes = view_->NodesOf(owner->record().shard_id);
+    if (!std::ranges::all_of(nodes, [this](const NodeId& id) { return view_->Suspected(id); })) continue;
+    // The tool asks another primary next, which must not find the slots without an owner while it knows a replica.
+    std::ranges::partition(nodes, [&](const NodeId& id) { return id != owner->id(); });
+    return nodes;
+  }
+  return {};
+}
+
+QuorumCommands::Obstacle QuorumCommands::FindObstacle(const ForgetCommand& c) const {
   const Node* const node = table_->FindHex(c.id);
-  if (node == nullptr || node->self) return "";
+  if (node == nullptr || node->self) return {};
   if (node->owner() && node->reachable() && Governed(*groups_, node->record().shard_id)) {
-    return "ERR This node is a running primary with slots. Move its slots or stop it first";
+    return {"ERR This node is a running primary with slots. Move its slots or stop it first"};
   }
   const Node* const dependent = NeedsVoteOf(*table_, *groups_, *node);
-  if (dependent == nullptr) return "";
-  return absl::StrCat(
-      "ERR The shard of ", Name(*dependent), " has no majority of voters without this node. ",
-      IsAnswering(*node) ? "Use CLUSTER DRAIN NODE on it first" : "Restart it, or see CLUSTER DOCTOR if it is lost");
+  if (dependent == nullptr) return {};
+  // The shard may be about to replace a voter that was forgotten or has joined just before.
+  const quorum::ConfigurationPtr theirs = groups_->Newest(dependent->record().shard_id);
+  const std::vector<NodeId> due = quorum::ChooseVoters(*theirs, view_->EligibleVoters());
+  const bool changing = due != theirs->voters || view_->TokensOf(due) != theirs->admitted;
+  return {absl::StrCat("ERR The shard of ", Name(*dependent), " has no majority of voters without this node. ",
+                       IsAnswering(*node) ? "Use CLUSTER DRAIN NODE on it first"
+                                          : "Restart it, or see CLUSTER DOCTOR if it is lost"),
+          changing && IsAnswering(*node) ? kDecisionMs : 0};
 }
 
 std::string QuorumCommands::WhyNotLeave(const OperatorCommand& command) const {
@@ -179,10 +275,6 @@ std::string QuorumCommands::Step(const TransferCommand& c, const Node* peer) {
 
 bool QuorumCommands::AddSlots(uint64_t request, const SlotSet& slots) {
   if (!group_->governed() || group_->leader() == nullptr) return false;
-  if ((slots & ToSet(group_->newest()->slots)).any()) {
-    out_->Fail(request, "TRYAGAIN The voters of this shard have not yet accepted the deletion of these slots");
-    return true;
-  }
   group_->leader()->slots().Add(slots);
   waiting_.push_back({request, slots, /*add=*/true, clock_.now() + kDecisionMs});
   return true;

@@ -4,12 +4,14 @@
 #define SKEIN_BUS_QUORUM_WIRING_QUORUM_COMMANDS_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "bus/api/command.h"
 #include "bus/quorum_wiring/quorum_census.h"
 #include "bus/quorum_wiring/quorum_group.h"
+#include "bus/quorum_wiring/voter_departures.h"
 #include "bus/state/clock.h"
 #include "bus/state/outbox.h"
 #include "bus/state/own_state.h"
@@ -22,18 +24,31 @@ class QuorumCommands {
  public:
   // The pointers must outlive this object.
   QuorumCommands(const NodeTable* table, const OwnState* own, const SlotMap* slots, const quorum::Acceptor* groups,
-                 const QuorumCensus* census, QuorumGroup* group, Clock clock, Outbox* out)
+                 const QuorumCensus* census, QuorumGroup* group, const EngineOptions* options, const QuorumView* view,
+                 VoterDepartures* departures, Clock clock, Outbox* out)
       : table_(table),
         own_(own),
         slots_(slots),
         groups_(groups),
         census_(census),
         group_(group),
+        options_(options),
+        view_(view),
+        departures_(departures),
         clock_(clock),
         out_(out) {}
 
-  // The error with which `command` is refused, or "".
-  std::string WhyRefused(const OperatorCommand& command) const;
+  // Returns false if the command may run now. If only a change in progress prevents that, it waits for some seconds.
+  bool RefuseOrPostpone(const OperatorEvent& event);
+  // The postponed commands that are to be submitted again. Call in each step.
+  std::vector<OperatorEvent> TakeReady();
+
+  // `redis-cli --cluster fix` takes the slots of an unreachable shard with DELSLOTS and ADDSLOTS, one at a time. The
+  // first has no effect, and is accepted if this returns true. The second then gives up the whole shard.
+  bool NoteDeletion(uint16_t slot);
+  // The nodes of that shard, which the caller must forget in this order.
+  std::vector<NodeId> TakeLostNodes();
+
   // The error with which these slots cannot be assigned to this node although they have no owner, or "".
   std::string WhyNotAssign(const std::vector<SlotRange>& slots) const;
   // These return false if the other protocol is responsible. Else the request gets one reply, possibly later.
@@ -47,7 +62,7 @@ class QuorumCommands {
   // A governed group wants to migrate slots here, so this group needs a configuration too.
   void AwaitFounding();
   bool awaits_founding() const { return clock_.now() < found_until_ms_; }
-  size_t waiting() const { return waiting_.size(); }
+  size_t waiting() const { return waiting_.size() + postponed_.size(); }
 
  private:
   struct SlotRequest {
@@ -56,9 +71,25 @@ class QuorumCommands {
     bool add;
     int64_t until_ms;
   };
+  struct Obstacle {
+    std::string error = "";  // "": there is none, or the command runs after the wait
+    int64_t wait_ms = 0;     // for the obstacle to disappear
+  };
+  struct Postponed {
+    OperatorEvent event;
+    int64_t since_ms;
+  };
 
+  Obstacle FindObstacle(const OperatorCommand& command) const;
+  Obstacle FindObstacle(const AddSlotsCommand& c) const;
+  Obstacle FindObstacle(const ForgetCommand& c) const;
+  // A known node of another group whose configuration has some of these slots, although they have no owner; or null.
+  const Node* FindHolder(const std::vector<SlotRange>& slots) const;
+  // The owner of `slot` if that is governed and no node of its shard answers, or null.
+  const Node* SilentOwnerOf(uint16_t slot) const;
+  // That owner, if the command adds the slot of NoteDeletion.
+  const Node* OwnerToGiveUp(const AddSlotsCommand& c) const;
   bool GovernsOwnerOf(uint16_t slot) const;
-  std::string WhyNotForget(const ForgetCommand& c) const;
   std::string WhyNotLeave(const OperatorCommand& command) const;
   std::string Step(const TransferCommand& c, const Node* peer);
   void AbortUngovernedImports();
@@ -69,9 +100,14 @@ class QuorumCommands {
   const quorum::Acceptor* groups_;
   const QuorumCensus* census_;
   QuorumGroup* group_;
+  const EngineOptions* options_;
+  const QuorumView* view_;
+  VoterDepartures* departures_;
   const Clock clock_;
   Outbox* out_;
   std::vector<SlotRequest> waiting_;
+  std::vector<Postponed> postponed_;
+  std::optional<uint16_t> deleted_slot_;  // see NoteDeletion
   int64_t found_until_ms_ = 0, next_verdicts_ms_ = 0;
 };
 

@@ -168,7 +168,24 @@ void QuorumFailover::TakeOver(uint64_t request) {
   out_->Add(Fact{Fact::Type::kFailoverAsked, FailoverCause::kTakeover});
   group_->Found(std::move(first), /*takeover=*/true);
   out_->Note(EventKind::kQuorum, "CLUSTER FAILOVER TAKEOVER: acknowledged writes of this shard may be lost");
-  out_->Reply(request);
+  // The promotion asks the other replicas for their logs, and they may be silent.
+  takeovers_.push_back({request, clock_.now() + kResignMs + clock_.timeout()});
+}
+
+void QuorumFailover::TendTakeovers() {
+  const quorum::Leader* const leader = group_->leader();
+  std::erase_if(takeovers_, [&](const Takeover& takeover) {
+    if (leader != nullptr && group_->governed() && leader->saved().term == group_->newest()->term) {
+      out_->Reply(takeover.request);
+    } else if (!group_->governed() || !group_->candidate().Won(*group_->newest())) {
+      out_->Fail(takeover.request, "ERR Another node has become the primary during the takeover");
+    } else if (clock_.now() >= takeover.until_ms) {
+      out_->Fail(takeover.request, "INDOUBT This node has taken over, but does not serve yet. See CLUSTER DOCTOR");
+    } else {
+      return false;
+    }
+    return true;
+  });
 }
 
 void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
@@ -244,6 +261,7 @@ void QuorumFailover::Tend() {
     for (const NodeId& id : std::exchange(stopped_, {})) leader->in_sync().OnStopped(id);
   }
   if (unanswered_.has_value()) TendUnanswered();
+  if (!takeovers_.empty()) TendTakeovers();
   if (clock_.now() < request_.until_ms && clock_.now() >= request_.next_ms) RepeatRequest();
   if (freezing()) TendFreeze();
   if (handing_over()) TendShutdown();

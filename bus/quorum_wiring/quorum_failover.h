@@ -46,6 +46,7 @@ class QuorumFailover {
 
   bool freezing() const { return freeze_.until_ms != 0; }
   bool handing_over() const { return shutdown_.request != 0; }
+  size_t waiting() const { return takeovers_.size() + (handing_over() ? 1 : 0); }
 
  private:
   struct Freeze {
@@ -64,6 +65,11 @@ class QuorumFailover {
     int64_t until_ms;
     uint64_t term;                  // when it arrived
     bool awaits_admission = false;  // The copy was not in sync, and the primary has been asked to add it.
+  };
+  // A takeover without a vote, which is answered when this node serves.
+  struct Takeover {
+    uint64_t request;
+    int64_t until_ms;
   };
   // This replica's request that the primary of `term` resign.
   struct Request {
@@ -87,6 +93,7 @@ class QuorumFailover {
   bool Responds(const NodeId& id);
   void TendUnanswered();
   void TendPlainTakeover();
+  void TendTakeovers();
   // Call in every step for as long as the primary of `term` should admit this copy, and then resign.
   void AskToResign(uint64_t term);
   void RepeatRequest();
@@ -105,6 +112,7 @@ class QuorumFailover {
   const Clock clock_;
   Outbox* out_;
   std::optional<Unanswered> unanswered_;
+  std::vector<Takeover> takeovers_;
   Request request_;
   Freeze freeze_;
   Shutdown shutdown_;

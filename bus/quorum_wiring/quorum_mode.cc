@@ -26,13 +26,15 @@ constexpr uint64_t kRestoredVersionSpread = 1 << 20;
 QuorumMode::QuorumMode(const Parts& parts)
     : parts_(parts),
       liveness_(parts.table, parts.links, parts.options, parts.clock, parts.out),
-      view_(parts.table, parts.slots, parts.epochs, &liveness_, parts.clock),
+      departures_(parts.table, parts.own, parts.clock, parts.out),
+      view_(parts.table, parts.slots, parts.epochs, &liveness_, &departures_, parts.clock),
       consensus_(&view_, parts.random),
       group_({parts.table, parts.own, parts.slots, parts.dirty, parts.epochs, parts.promotion, parts.right,
               parts.membership, parts.options, &view_, &liveness_, &consensus_, parts.random, parts.out}),
       failover_(parts.table, parts.own, parts.slots, parts.epochs, parts.options, &group_, &restart_, &liveness_,
                 parts.random, parts.clock, parts.out),
-      commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.clock, parts.out),
+      commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.options, &view_,
+                &departures_, parts.clock, parts.out),
       read_probes_(parts.table, &group_, parts.clock, parts.out),
       reachability_(parts.table, &liveness_, parts.clock, parts.out),
       fitness_({parts.table, &group_, &consensus_, &reachability_, &liveness_, parts.clock, parts.out}),
@@ -86,7 +88,7 @@ bool QuorumMode::OnMessage(Node* from, const proto::BusMessage& message) {
       OnMessage(*from, message.paxos());
       return true;
     case proto::BusMessage::kResignation:
-      failover_.OnMessage(*from, message.resignation());
+      OnMessage(*from, message.resignation());
       return true;
     case proto::BusMessage::kCopyQuery:
       OnMessage(*from, message.copy_query());
@@ -116,6 +118,12 @@ void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
   const NodeId& about = message->configuration->group;
   const auto awaits = [&](const quorum::Transfer& transfer) { return transfer.by_key && transfer.peer_group == about; };
   only_voted_ = about != group_.id() && !(group_.governed() && std::ranges::any_of(group_.newest()->transfers, awaits));
+}
+
+void QuorumMode::OnMessage(const Node& from, const proto::Resignation& in) {
+  if (in.term() != 0) return failover_.OnMessage(from, in);
+  departures_.OnAnnounced(from.id());
+  if (quorum::Leader* const leader = group_.leader()) leader->ReviewVoters();
 }
 
 void QuorumMode::OnMessage(const Node& from, const proto::CopyQuery& in) {
@@ -171,10 +179,7 @@ bool QuorumMode::OnOperator(const OperatorEvent& event) {
   if (const auto* c = std::get_if<BumpEpochCommand>(&event.command); c != nullptr && commands_.On(event.request, *c)) {
     return true;
   }
-  if (std::string error = commands_.WhyRefused(event.command); !error.empty()) {
-    parts_.out->Fail(event.request, std::move(error));
-    return true;
-  }
+  if (commands_.RefuseOrPostpone(event)) return true;
   GroupAssertions::OnAllowed(event.command, governed());
   if (const auto* c = std::get_if<TransferCommand>(&event.command)) return commands_.On(event.request, *c);
   if (const auto* c = std::get_if<FailoverCommand>(&event.command)) return OnFailover(event.request, *c);
@@ -215,6 +220,7 @@ void QuorumMode::Tend(Phase phase) {
   if (phase != Phase::kBeforeOwners) return;
   consensus_.SetSelf(parts_.table->self()->id());
   liveness_.NoteStep();
+  departures_.Tend();
   learned_ = groups().learned();
   // All groups wait for the same voters, so these leave their own group to the next step.
   if (std::exchange(only_voted_, false)) return SendPaxos();
@@ -240,7 +246,11 @@ void QuorumMode::Tend(Phase phase) {
   open_slots_.Tend();
   // The lease decides again afterwards, so clients would see errors without it.
   const bool has_lease = !parts_.table->self()->owner() || !parts_.lease->over();
-  if (!restart_.Tend()) group_.Propose(census_.may_end() && has_lease && !failover_.freezing());
+  if (departures_.departing() && !parts_.own->record().primary_id().empty()) {
+    consensus_.Withdraw();  // a replica that is elected cannot be reset
+  } else if (!restart_.Tend()) {
+    group_.Propose(census_.may_end() && has_lease && !failover_.freezing());
+  }
   group_.assertions().OnProposed(group_.leader());
   SendPaxos();
   ProbeGroup();

@@ -92,6 +92,9 @@ class QuorumMode final : public OwnershipProtocol {
     liveness_.OnPortChecked(event);
     reachability_.SendAnswers();
   }
+  // See QuorumCommands for these two.
+  std::vector<OperatorEvent> TakeReadyCommands() { return commands_.TakeReady(); }
+  std::vector<NodeId> TakeLostNodes() { return commands_.TakeLostNodes(); }
   void set_replace_lost_shards(bool yes) { restart_.set_automatic(yes); }
 
   // ---- What the rest of the engine asks.
@@ -113,13 +116,14 @@ class QuorumMode final : public OwnershipProtocol {
   std::optional<FailoverCause> StopCause() const;
   // Whether this replica may move to another group automatically.
   bool MayLeaveGroup() const;
-  size_t waiting() const { return commands_.waiting() + key_moves_.waiting() + failover_.handing_over(); }
+  size_t waiting() const { return commands_.waiting() + key_moves_.waiting() + failover_.waiting(); }
   // `place` maps each Node::index to that node's index in `topology`.
   void Publish(const std::vector<NodeIndex>& place, Topology* topology) const;
   void OnPublished(const Topology& topology);
 
  private:
   void OnMessage(const Node& from, const proto::Paxos& message);
+  void OnMessage(const Node& from, const proto::Resignation& message);
   void OnMessage(const Node& from, const proto::CopyQuery& message);
   void OnMessage(const Node& from, const proto::CopyState& message);
   bool OnFailover(uint64_t request, const FailoverCommand& c);
@@ -134,6 +138,7 @@ class QuorumMode final : public OwnershipProtocol {
 
   const Parts parts_;
   Liveness liveness_;
+  VoterDepartures departures_;
   const QuorumView view_;
   quorum::Consensus consensus_;
   QuorumCensus census_;

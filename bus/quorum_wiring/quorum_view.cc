@@ -115,7 +115,7 @@ std::vector<quorum::EligibleNode> QuorumView::EligibleVoters() const {
     const Node* const primary = record.primary() ? node.get() : table_->PrimaryOf(*node);
     const bool drained =
         primary != nullptr && primary->record().stage == GroupStage::kDraining && primary->record().claims.empty();
-    if (record.leaving || drained) continue;
+    if (record.leaving || drained || departures_->Has(node->id())) continue;
     const bool connected = node->self || (record.wants_quorum && node->out.state == OutLink::kBound);
     nodes.push_back({.id = node->id(),
                      .location = node->location(),

@@ -8,6 +8,7 @@
 
 #include "bus/quorum/cluster_view.h"
 #include "bus/quorum_wiring/liveness.h"
+#include "bus/quorum_wiring/voter_departures.h"
 #include "bus/state/clock.h"
 #include "bus/state/epochs.h"
 #include "bus/state/shared_state.h"
@@ -18,8 +19,9 @@ namespace skein::bus {
 class QuorumView final : public quorum::ClusterView {
  public:
   // The pointers must outlive this object.
-  QuorumView(const NodeTable* table, const SlotMap* slots, const Epochs* epochs, const Liveness* liveness, Clock clock)
-      : table_(table), slots_(slots), epochs_(epochs), liveness_(liveness), clock_(clock) {}
+  QuorumView(const NodeTable* table, const SlotMap* slots, const Epochs* epochs, const Liveness* liveness,
+             const VoterDepartures* departures, Clock clock)
+      : table_(table), slots_(slots), epochs_(epochs), liveness_(liveness), departures_(departures), clock_(clock) {}
 
   int64_t now_ms() const override { return clock_.now(); }
   int64_t unix_ms() const override { return clock_.unix_ms(); }
@@ -55,6 +57,7 @@ class QuorumView final : public quorum::ClusterView {
   const SlotMap* slots_;
   const Epochs* epochs_;
   const Liveness* liveness_;
+  const VoterDepartures* departures_;
   const Clock clock_;
 };
 

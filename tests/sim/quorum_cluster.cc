@@ -92,7 +92,9 @@ std::string QuorumCluster::UnsettledGroup(const bus::Topology& t) const {
     const bool serves = other.primary != bus::kNobody && t.nodes[other.primary].slot_count != 0;
     if (serves && group->voters.size() > 1 && other.voters != group->voters) return "does not share its voters";
   }
-  const size_t voters = std::min(bus::quorum::kMaxVoters, (t.nodes.size() - 1) | 1);
+  const size_t owners = std::ranges::count_if(t.nodes, [](const auto& node) { return node.slot_count != 0; });
+  const size_t voters =
+      std::min({bus::quorum::kMaxVoters, (t.nodes.size() - 1) | 1, owners >= 3 ? 2 * owners - 1 : SIZE_MAX});
   return group->voters.size() != voters || std::ranges::count(group->voters, bus::kNobody) != 0 ? "lacks a voter" : "";
 }
 

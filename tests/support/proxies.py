@@ -27,7 +27,7 @@ def form(make_node: MakeNode, replica_of: Sequence[int] = (), **directives: Any)
         for replica, index in zip(nodes[3:], replica_of):
             quorum.await_in_sync(nodes[index], replica)
             quorum.await_verified(replica)
-            quorum.await_voters([nodes[index], replica], (len(nodes) - 1) | 1)
+            quorum.await_voters([nodes[index], replica], quorum.voter_count(len(nodes), 3))
     elif replica_of:
         clusters.await_voters(nodes)
     return nodes

@@ -43,6 +43,11 @@ def await_verified(*replicas: harness.Node) -> None:
                lambda: logs(replicas))
 
 
+def voter_count(nodes: int, primaries: int) -> int:
+    """On a single host."""
+    return min(11, (nodes - 1) | 1, 2 * primaries - 1 if primaries >= 3 else nodes)
+
+
 def await_voters(nodes: Sequence[harness.Node], count: int) -> None:
     """Until their shards have the same `count` voters. A single voter is each shard's own primary."""
     def shared() -> bool:
@@ -77,5 +82,5 @@ def form(make_node: MakeNode, primaries: int, replicas: int, spares: int = 0, **
         await_state(nodes, "on")
         await_in_sync(nodes[0], *nodes[primaries:primaries + replicas])
         await_verified(*nodes[primaries:primaries + replicas])
-        await_voters(nodes[:primaries + replicas], min(11, (len(nodes) - 1) | 1))
+        await_voters(nodes[:primaries + replicas], voter_count(len(nodes), primaries))
     return nodes

@@ -369,11 +369,8 @@ def test_a_replaced_primary_is_not_listed_as_online(make_node: MakeNode) -> None
 def test_a_node_without_peers_can_give_up_its_last_slots(make_node: MakeNode, command: str) -> None:
     node, = form(make_node, 1, 0, 0, **IN_SYNC)
     for _ in range(60):  # leaving the group races with saving that change
-        with node.client() as client:
-            # The new group may not have been saved yet.
-            while str(reply := client.pipeline([("CLUSTER", *command.split())])[0]).startswith("TRYAGAIN"):
-                await_state([node], "on")
-        assert reply == b"OK"
+        # The new group may not have been saved yet.
+        assert node.call("CLUSTER", *command.split()) == b"OK"
         assert node.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383) == b"OK"
         await_state([node], "on")
     write(node, "again")
