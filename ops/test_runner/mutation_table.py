@@ -1,10 +1,14 @@
 """Ways to break a rule in the source, each of which must trigger an assertion.
 
-The rules are those of bus/quorum/README.md, of "Slot locks" in node/README.md, and of "A query" in
-node/search/README.md.
+The rules are those of bus/quorum/README.md, of node/migration/KEY_BY_KEY.md, of "Slot locks" in node/README.md, and of
+"A query" in node/search/README.md.
 """
 
 import dataclasses
+
+# See tests/sim/quorum_runs.h and key_move_runs.h.
+QUORUM_RUNS, KEY_MOVE_RUNS = 4_000_000_000, 6_000_000_000
+UNSAFE = "unsafe: "  # begins the failures that the simulator's clients report, which do not abort it
 
 
 @dataclasses.dataclass(frozen=True)
@@ -15,6 +19,7 @@ class Mutation:
     broken: str  # an expression of the same type
     after: str = ""
     kind: int = 1  # the scenario of tests/sim/README.md that reaches it
+    runs: int = QUORUM_RUNS  # the first seed of that family of scenarios
     workload: str = ""  # the entry of mutation_workloads.py that reaches it, if it is in the node
 
 
@@ -118,6 +123,30 @@ _QUORUM = {
     "restored_votes": Mutation(
         "rule 14: a restored voter", "bus/quorum/acceptor.cc", "token_ != 0 && !group.admitted", "false", kind=2),
 }
+
+_KEY_MOVES, _KEY_MOVE_COMMANDS = "bus/quorum/key_moves.cc", "bus/quorum_wiring/key_move_commands.cc"
+_WRONG_READ, _STALE_LEASE = UNSAFE + "a read returns a wrong value", UNSAFE + "a read lease outlasts"
+# No single node can check these rules.
+_IN_SYNC = {name: dataclasses.replace(mutation, runs=KEY_MOVE_RUNS) for name, mutation in {
+    "serves_unpaired": Mutation(
+        _WRONG_READ, _KEY_MOVES, "theirs != nullptr && (theirs->stage == kMigrating || theirs->stage == kGiven)",
+        "true"),
+    "trusts_predecessor": Mutation(_WRONG_READ, _KEY_MOVES, "transfer.source_term != own.term", "false"),
+    "same_fence": Mutation(_WRONG_READ, _KEY_MOVES, "import.source_term ^ Mix(target_term)", "Mix(target_term)"),
+    "gives_keys": Mutation(_WRONG_READ, _KEY_MOVE_COMMANDS, "c.keys_in_slot != 0", "false"),
+    "no_recall": Mutation(
+        _WRONG_READ, _KEY_MOVE_COMMANDS, "MoveStage::kRecalling", "MoveStage::kAborted", after="return Want(move, "),
+    "no_recall_when_closed": Mutation(
+        _WRONG_READ, _KEY_MOVES, "kRecalling", "kAborted", after="transfer->stage = "),
+    "endless_lease": Mutation(_STALE_LEASE, "bus/api/read_lease.h", "now < promised + kNanos", "true"),
+    "empty_promise": Mutation(
+        _STALE_LEASE, "bus/quorum_wiring/read_probes.cc", "answer->promise()", "false", after="if ("),
+    "impatient_winner": Mutation(
+        _STALE_LEASE, "node/replication/role/role_machine.cc", "step.now_ms < step.promised_until_ms", "false"),
+    "restarts_without_silent": Mutation(
+        _WRONG_READ, "bus/quorum_wiring/shard_restart.cc", "std::ranges::all_of(newest->members, lost)", "true"),
+    "takeover_ignores_primary": Mutation(_WRONG_READ, "bus/quorum_wiring/quorum_failover.cc", "rivals == 0", "true"),
+}.items()}
 
 _SHARED_LOCKS, _SHARD_LOCKS = "node/shards/shared_locks.cc", "node/shards/shard_locks.cc"
 _SLOT_LOCKS = {
@@ -242,4 +271,4 @@ _QUERIES = {
         after="[](const auto& listed) { return ", workload="transactions"),
 }
 
-MUTATIONS = _QUORUM | _SLOT_LOCKS | _QUERIES
+MUTATIONS = _QUORUM | _IN_SYNC | _SLOT_LOCKS | _QUERIES

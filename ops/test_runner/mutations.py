@@ -11,10 +11,10 @@ import time
 
 import terminal
 from test_runner import checkout, mutation_workloads
-from test_runner.mutation_table import MUTATIONS
+from test_runner.mutation_table import MUTATIONS, UNSAFE
 from toolchain import bazel, toolchains
 
-FIRST_SEED, KINDS = 4_000_000_000, 8  # see tests/sim/quorum_runs.h
+KINDS = 8  # see tests/sim/quorum_runs.h
 SEEDS_PER_MUTATION = 100
 SEED_SECONDS = 900
 WORKLOAD_SECONDS = 120  # how long a mutation of the node may take to trigger its assertion
@@ -71,9 +71,10 @@ def _simulate(simulator: pathlib.Path, seed: int, name: str = "") -> subprocess.
 def _find_seed(simulator: pathlib.Path, name: str) -> int | None:
     """The first seed that triggers the mutation's assertion. Other failures do not count."""
     mutation = MUTATIONS[name]
-    for seed in range(FIRST_SEED + mutation.kind, FIRST_SEED + KINDS * SEEDS_PER_MUTATION, KINDS):
+    for seed in range(mutation.runs + mutation.kind, mutation.runs + KINDS * SEEDS_PER_MUTATION, KINDS):
         done = _simulate(simulator, seed, name)
-        if done.returncode == -signal.SIGABRT and mutation.assertion in done.stderr:
+        code, output = (1, done.stdout) if mutation.assertion.startswith(UNSAFE) else (-signal.SIGABRT, done.stderr)
+        if done.returncode == code and mutation.assertion in output:
             return seed
     return None
 
@@ -89,7 +90,7 @@ def check_simulator(simulator: pathlib.Path, counts: bazel.Counts) -> None:
             seeds.add(seed)
             counts.passed += 1
         else:
-            counts.fail("mutations %s: no seed aborts with %r" % (name, mutation.assertion))
+            counts.fail("mutations %s: no seed fails with %r" % (name, mutation.assertion))
     for seed in sorted(seeds):
         if _simulate(simulator, seed).returncode == 0:
             counts.passed += 1

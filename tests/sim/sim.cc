@@ -20,6 +20,7 @@
 #include "tests/sim/bus_costs.h"
 #include "tests/sim/failovers.h"
 #include "tests/sim/figures.h"
+#include "tests/sim/key_move_runs.h"
 #include "tests/sim/migrations.h"
 #include "tests/sim/orders.h"
 #include "tests/sim/quorum_runs.h"
@@ -51,6 +52,7 @@ DEFINE_bool(starts, false, "with --rounds and --minutes: many new nodes at once;
 DEFINE_bool(migrations, false, "with --rounds and --minutes: slots that move; seeds from 3000000000 on are");
 DEFINE_bool(quorum, false, "with --rounds, --minutes and --plant: write-commit quorum; seeds from 4000000000 on");
 DEFINE_bool(failovers, false, "with --rounds and --minutes: failovers after stalled flows; seeds from 5000000000 on");
+DEFINE_bool(key_moves, false, "with --rounds and --minutes: key-by-key migration; seeds from 6000000000 on");
 DEFINE_bool(orders, false,
             "every order in which the first messages of --nodes new nodes can come, of which --late are late");
 DEFINE_int32(late, 2, "with --orders");
@@ -65,7 +67,8 @@ namespace {
 
 int Replay(uint64_t seed) {
   if (seed >= kStarts) {
-    const Outcome out = seed >= kFailovers    ? RunFailovers(seed)
+    const Outcome out = seed >= kKeyMoveRuns  ? RunKeyMoves(seed)
+                        : seed >= kFailovers  ? RunFailovers(seed)
                         : seed >= kQuorumRuns ? RunQuorum(seed)
                         : seed >= kMigrations ? RunMigrations(seed)
                                               : RunStart(seed);
@@ -99,7 +102,8 @@ int Campaign() {
     for (;;) {
       uint64_t seed = next.fetch_add(FLAGS_stride);
       if (FLAGS_rounds > 0 ? seed >= FLAGS_seed + FLAGS_rounds * FLAGS_stride : minutes() >= FLAGS_minutes) return;
-      Outcome out = seed >= kFailovers    ? RunFailovers(seed)
+      Outcome out = seed >= kKeyMoveRuns  ? RunKeyMoves(seed)
+                    : seed >= kFailovers  ? RunFailovers(seed)
                     : seed >= kQuorumRuns ? RunQuorum(seed)
                     : seed >= kMigrations ? RunMigrations(seed)
                                           : RunScenario(seed, FLAGS_nodes);
@@ -229,6 +233,7 @@ int main(int argc, char** argv) {
   if (FLAGS_migrations && FLAGS_seed < skein::sim::kMigrations) FLAGS_seed += skein::sim::kMigrations;
   if (FLAGS_quorum && FLAGS_seed < skein::sim::kQuorumRuns) FLAGS_seed += skein::sim::kQuorumRuns;
   if (FLAGS_failovers && FLAGS_seed < skein::sim::kFailovers) FLAGS_seed += skein::sim::kFailovers;
+  if (FLAGS_key_moves && FLAGS_seed < skein::sim::kKeyMoveRuns) FLAGS_seed += skein::sim::kKeyMoveRuns;
   if (FLAGS_bus) return skein::sim::BusFigures();
   if (FLAGS_orders) return skein::sim::AllOrders();
   if (FLAGS_availability) return skein::sim::Availability(FLAGS_only, FLAGS_nodes, FLAGS_rounds, FLAGS_seed);
