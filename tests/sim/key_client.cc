@@ -11,11 +11,14 @@ void KeyClient::Step() {
     // Most commands read, so that few wrong values are overwritten unseen.
     const int64_t kind = Below(12);
     command_ = {kind > 1 ? std::nullopt : std::optional<Value>(kind == 0 ? 0 : ++last_value_), openings_};
-    if (Execute(static_cast<int>(Below(world_.size())), &*command_)) command_.reset();
+    // Some commands follow an earlier ASK, as one does that has been delayed.
+    command_->asking = last_asking_.has_value() && last_asking_->openings == openings_ && Below(8) == 0;
+    const int n = command_->asking ? last_asking_->target : static_cast<int>(Below(world_.size()));
+    if (Execute(n, &*command_)) command_.reset();
   } else if (command_->at.has_value()) {
     if (AwaitReply(&*command_)) command_.reset();
-  } else if (world_.now() >= command_->due_ms) {
-    if (command_->openings != openings_ || Execute(command_->target, &*command_)) command_.reset();
+  } else if (command_->openings != openings_ || Execute(command_->target, &*command_)) {
+    command_.reset();
   }
 }
 
@@ -54,7 +57,7 @@ bool KeyClient::AwaitReply(Command* command) {
   if (command->target >= 0) {
     command->at.reset();
     command->asking = true;
-    command->due_ms = world_.now() + (Below(30) == 0 ? Below(2 * world_.node_timeout_ms()) : 0);
+    last_asking_ = *command;
     return false;
   }
   if (command->write.has_value()) {

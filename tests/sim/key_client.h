@@ -29,8 +29,8 @@ class KeyClient {
     uint64_t openings;
     int target = -1;  // of the ASK that it has got, or is waiting for
     bool asking = false;
-    int64_t due_ms = 0;
     // While it waits for a reply.
+    int64_t due_ms = 0;
     std::optional<Tenure> at = {};
     Value found = 0;
     size_t lsn = 0;
@@ -50,6 +50,7 @@ class KeyClient {
   std::optional<Command> command_;
   std::vector<Value> possible_{0};  // the last known value, and those written since
   Value last_value_ = 0;
+  std::optional<Command> last_asking_;
   uint64_t openings_ = 0, reads_ = 0;
 };
 

@@ -61,6 +61,7 @@ class KeyMoveRun {
     int asked = -1;
     uint32_t asked_life = 0;
     int owner_group = -1;
+    int64_t idle_until_ms = 0;
   };
 
   bus::EngineOptions Options() const {
@@ -88,6 +89,9 @@ class KeyMoveRun {
     for (const int64_t end = world_.now() + ms; world_.now() < end && world_.failure().empty();) {
       cluster_.Pass(1);
       mover_.Tend();
+      for (int n = 0; n < world_.size(); ++n) {
+        if (mover_.Leads(n)) plane_.CheckLease(n);  // as if other clients were reading
+      }
       for (Slot& slot : slots_) {
         slot.client.Step();
         if (Below(8) == 0 && !IsBusy(slot)) healing_ ? Close(&slot) : Operate(&slot);
@@ -115,6 +119,7 @@ class KeyMoveRun {
 
   // Sends any command of a migration, in any order.
   void Operate(Slot* slot) {
+    if (world_.now() < slot->idle_until_ms) return;
     const int part = slot->part;
     const int source = PickPrimary([&](const bus::Topology& t) { return t.Owns(FirstSlot(part)); });
     if (source < 0) return;
@@ -131,7 +136,7 @@ class KeyMoveRun {
     } else if (action < 3) {
       mover_.HandOver(source, part);
     } else if (action < 12) {
-      mover_.Migrate(source, part);
+      if (mover_.Migrate(source, part) && interruptions_ > 0 && Below(2) == 0) Interrupt(slot, source, target);
     } else if (action < 14 && move == nullptr) {
       SetSlot(slot, source, SetSlotKind::kMigrating, target);
     } else if (action > 18) {
@@ -160,37 +165,44 @@ class KeyMoveRun {
   // ---- Faults
 
   void TroubledRound() {
+    healing_ = false;
+    Pass(kTimeoutMs);
+    if (in_sync_) LoseCopy();
+    interruptions_ = 3;
     Faults& f = world_.faults;
     f.delay_max = OneOf({3, 3, 20});
     f.persist_max = OneOf({5, 5, 40});
     f.apply_max = f.promote_max = OneOf({3, 3, 30});
     f.loss = OneOf({0, 0, 10});
     f.delay_tail = OneOf({0, 30, 30});
-    healing_ = false;
-    // Only the first fault of a round finds every copy in sync, so that one may be lost.
-    bool may_lose_copy = in_sync_;
-    for (int strikes = 3 + Below(4); strikes > 0; --strikes) {
+    for (int strikes = 2 + Below(3); strikes > 0; --strikes) {
       Pass(Below(3 * kTimeoutMs));
-      Strike(std::exchange(may_lose_copy, false) && AllInSync());
+      Strike();
     }
     Pass(Below(3 * kTimeoutMs));
   }
 
-  bool AllInSync() {
-    const auto lacks_copy = [&](const bus::Topology& t) { return std::cmp_less(t.quorum.good_replicas, copies_ - 1); };
-    return PickPrimary(lacks_copy) < 0;
+  // A host loses power while every copy is in sync. Another copy may be silent for a while.
+  void LoseCopy() {
+    const int n = Below(world_.size());
+    if (Below(2) == 0) Crash(OtherNodeOfGroup(n), Below(8 * kTimeoutMs));
+    Crash(n, Below(kTimeoutMs));
+    plane_.LoseUnsynced(n);
   }
 
-  void Strike(bool may_lose_copy) {
+  // One side fails during a MIGRATE. The operator does not repeat it at once, which would hide a duplicate.
+  void Interrupt(Slot* slot, int source, int target) {
+    --interruptions_;
+    slot->idle_until_ms = world_.now() + 8 * kTimeoutMs;
+    const int n = Below(4) == 0 ? target : source;
+    cluster_.After(Below(12), [=, this] { Crash(n, Below(kTimeoutMs)); });
+  }
+
+  void Strike() {
     const int primary = PickPrimary([](const bus::Topology&) { return true; });
     if (primary < 0) return;
     const int replica = OtherNodeOfGroup(primary), n = Below(4) == 0 ? replica : primary;
-    switch (may_lose_copy && Below(2) == 0 ? -1 : Below(7)) {
-      case -1:
-        // The copy that is left may be silent for a while.
-        if (Below(2) == 0) Crash(n == primary ? replica : primary, Below(8 * kTimeoutMs));
-        Crash(n, Below(kTimeoutMs));
-        return plane_.LoseUnsynced(n);
+    switch (Below(7)) {
       case 0:
         return Crash(n, Below(3 * kTimeoutMs));
       case 1:
@@ -200,6 +212,7 @@ class KeyMoveRun {
         outages::CutAll(world_, n, /*out=*/true, /*in=*/true);
         break;
       case 3:
+      case 4:
         // The primary loses its replica in the middle of a lease, and perhaps has answers only over the bus before.
         if (Below(2) == 0) {
           for (int shard = 0; shard < kStorageShards; ++shard) plane_.Stall(replica, primary, shard, kTimeoutMs);
@@ -208,7 +221,7 @@ class KeyMoveRun {
         outages::CutAll(world_, primary, /*out=*/true, /*in=*/true);
         if (world_.Runs(replica)) world_.Command(replica, bus::FailoverCommand{bus::FailoverKind::kForce});
         break;
-      case 4:
+      case 5:
         for (int node = primary % kGroups; node < world_.size(); node += kGroups) Crash(node, Below(kTimeoutMs));
         return;
       default:
@@ -229,6 +242,7 @@ class KeyMoveRun {
 
   void Settle() {
     healing_ = true;
+    interruptions_ = 0;
     world_.faults = Faults();
     world_.Heal();
     plane_.EndStalls();
@@ -257,6 +271,7 @@ class KeyMoveRun {
   KeyMover mover_{&world_, &plane_};
   std::vector<Slot> slots_;
   bool healing_ = false;
+  int interruptions_ = 0;  // left in this round
   uint64_t handovers_ = 0;
 };
 

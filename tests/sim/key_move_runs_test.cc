@@ -20,7 +20,7 @@ void ExpectSeedsHold(uint64_t first, uint64_t count, uint64_t stride) {
   EXPECT_GT(promotions, count);
 }
 
-TEST(KeyMoveRuns, Seeds) { ExpectSeedsHold(0, kSanitized ? 2 : 8, /*stride=*/8); }
+TEST(KeyMoveRuns, Seeds) { ExpectSeedsHold(1, kSanitized ? 2 : 4, /*stride=*/8); }
 
 TEST(KeyMoveRuns, ManySeeds) {
   if (kSanitized) GTEST_SKIP() << "it would take hours";

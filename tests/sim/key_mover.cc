@@ -49,13 +49,14 @@ void KeyMover::Tend() {
 
 // ---- The source
 
-void KeyMover::Start(int n, int part, Kind kind) {
+bool KeyMover::Start(int n, int part, Kind kind) {
   const bus::SlotMove* const move = MoveAt(n, part);
   const auto source = sources_.find({n, part});
-  if (move == nullptr || source == sources_.end() || !IsCurrent(source->second, *move)) return;
-  if (source->second.task.has_value() || move->phase == MovePhase::kUnpaired) return;
-  if (kind == Kind::kMigrate && (Holds(n, part, /*write=*/true) || plane_.Read(n, part) == 0)) return;
+  if (move == nullptr || source == sources_.end() || !IsCurrent(source->second, *move)) return false;
+  if (source->second.task.has_value() || move->phase == MovePhase::kUnpaired) return false;
+  if (kind == Kind::kMigrate && (Holds(n, part, /*write=*/true) || plane_.Read(n, part) == 0)) return false;
   source->second.task = Task{kind, plane_.Ends(n), world_.now() + world_.node_timeout_ms()};
+  return true;
 }
 
 void KeyMover::TendSource(int n, int part, const bus::SlotMove& move) {

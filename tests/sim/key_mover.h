@@ -31,9 +31,9 @@ class KeyMover {
   KeyMover(World* world, QuorumPlane* plane) : world_(*world), plane_(*plane) {}
 
   void Tend();
-  // These do nothing unless node `n` is ready for them as the source of an open slot.
-  void Migrate(int n, int part) { Start(n, part, Kind::kMigrate); }
-  void HandOver(int n, int part) { Start(n, part, Kind::kHandOver); }
+  // These return false and do nothing unless node `n` is ready for them as the source of an open slot.
+  bool Migrate(int n, int part) { return Start(n, part, Kind::kMigrate); }
+  bool HandOver(int n, int part) { return Start(n, part, Kind::kHandOver); }
 
   // Whether node `n` is an elected primary that runs commands at the moment.
   bool Leads(int n) const;
@@ -81,7 +81,7 @@ class KeyMover {
   // The entry of node `n` for a slot that it is migrating, or null.
   const bus::SlotMove* MoveAt(int n, int part) const;
   bool IsCurrent(const Source& source, const bus::SlotMove& move) const;
-  void Start(int n, int part, Kind kind);
+  bool Start(int n, int part, Kind kind);
   void TendSource(int n, int part, const bus::SlotMove& move);
   // These return whether the task or the request is over.
   bool Work(int n, int part, const bus::SlotMove& move, Source* source);
