@@ -12,12 +12,14 @@ constexpr int64_t kDepartureMs = VoterDepartures::kWaitMs + 1000;
 
 }  // namespace
 
-// Only a running primary can replace a voter.
+// A running member is the primary of its group, or is about to be elected, and can then replace a voter.
 bool VoterDepartures::VotesForOthers(const quorum::Acceptor& groups) const {
   return std::ranges::any_of(table_->all(), [&](const auto& node) {
     if (node->self || !node->reachable() || node->forgot_us) return false;
     const quorum::ConfigurationPtr c = groups.Newest(node->record().shard_id);
-    return c != nullptr && !c->ended && c->primary == node->id() && c->HasVoter(table_->self()->id());
+    const NodeId& self = table_->self()->id();
+    return c != nullptr && !c->ended && c->primary != self && c->HasVoter(self) &&
+           std::ranges::count(c->members, node->id(), &quorum::Member::node) != 0;
   });
 }
 
