@@ -9,6 +9,7 @@
 #include "storage/folder/known_snapshots.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/ownership.h"
+#include "storage/folder/placed_snapshot.h"
 #include "storage/import/import.h"
 #include "storage/import/live_files.h"
 #include "storage/import/same_data.h"
@@ -60,6 +61,25 @@ absl::StatusOr<bool> AofIsOfAnotherServer(const DataSetOptions& options) {
   }
   // This may also be the same server with a new dbfilename, which must not start empty.
   return owned;
+}
+
+// A cluster node's shard decides what becomes of an RDB file that the node has not saved itself.
+absl::Status ConvertAndNote(const DataSetOptions& options, const ImportSource& source,
+                            const std::vector<FoundLog::PerShard>& restored_over = {}) {
+  if (options.cluster_databases == 0) return Convert(options, source);
+  const absl::StatusOr<SnapshotFacts> known = KnownSnapshots(options).Find();
+  if (!known.ok()) return known.status();
+  std::optional<PlacedSnapshot> placed;
+  if (options.aof_implied && source.kind == ImportSource::Kind::kRdb && !known->noted && !known->listed) {
+    placed.emplace();
+    for (const LogPosition& position : UsablePositions(options)) placed->sum_of_ends += position.end;
+    for (const FoundLog::PerShard& log : restored_over) {
+      const uint64_t epoch = log.history.empty() ? 0 : std::ranges::max(log.history, {}, &Reign::epoch).epoch;
+      placed->replaced.push_back({epoch, log.end});
+    }
+  }
+  const absl::Status noted = NotePlacedSnapshot(options, placed);
+  return noted.ok() ? Convert(options, source) : noted;
 }
 
 }  // namespace
@@ -116,7 +136,7 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   const absl::StatusOr<SnapshotFacts> known = KnownSnapshots(options).Find();
   if (!known.ok()) return known.status();
   if (options.aof_implied && known->foreign && !known->noted && log.read && known->stopped_at == SumOfEnds(log))
-    return Verdict{.newest = Newest::kDump, .restored = true};
+    return Verdict{.newest = Newest::kDump, .restored_over = log.shards};
   if (absl::IsDataLoss(dump.status()) || absl::IsUnimplemented(dump.status())) {
     // It cannot be the data of a node whose log was on. Of another it may be all there is.
     return log.off == 0 ? absl::StatusOr<Verdict>(Verdict{}) : OfImportedRdb(DumpPath(options), dump.status());
@@ -155,7 +175,7 @@ absl::StatusOr<Ready> MakeReady(const DataSetOptions& options) {
   if (source->has_value()) {
     if (absl::Status status = CheckNoLiveRedisLog(options); !status.ok()) return status;
     if (!options.append_only && (*source)->kind == ImportSource::Kind::kRdb) return Ready{.older = (*source)->older};
-    if (absl::Status status = Convert(options, **source); !status.ok()) return status;
+    if (absl::Status status = ConvertAndNote(options, **source); !status.ok()) return status;
     return Ready{.logs = true};
   }
   const absl::StatusOr<std::optional<Manifest>> manifest = ReadManifest(AppendDir(options), options);
@@ -173,10 +193,11 @@ absl::StatusOr<Ready> TakeDump(const DataSetOptions& options, const Verdict& ver
   if (verdict.newest == Newest::kEach) {
     status = Merge(options, verdict.from_dump);
   } else if (options.append_only) {
-    LOG_IF(WARNING, verdict.restored) << DumpPath(options)
-                                      << ": this node has not written this file, so it replaces the data in "
-                                      << AppendDir(options) << SeeRunbook("switched-off");
-    status = Convert(options, {ImportSource::Kind::kRdb, name, DumpPath(options), {options.append_dir}});
+    LOG_IF(WARNING, !verdict.restored_over.empty())
+        << DumpPath(options) << ": this node has not written this file, so it replaces the data in "
+        << AppendDir(options) << SeeRunbook("switched-off");
+    status = ConvertAndNote(options, {ImportSource::Kind::kRdb, name, DumpPath(options), {options.append_dir}},
+                            verdict.restored_over);
   } else {
     return Ready{.older = {options.append_dir}};
   }

@@ -3,6 +3,7 @@
 #define SKEIN_BUS_API_COPY_REPORT_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,14 @@ struct LogTip {
   uint64_t end = 0;
 };
 
+// The logs with which this process has started (bus/quorum/snapshot_restore.h).
+struct LoadedCopy {
+  uint64_t offset = 0;                   // the sum of their ends
+  std::vector<LogTip> last_writes = {};  // where they end without the final records that hold no data
+  bool placed = false;                   // They were made from an RDB file that somebody had put into the directory.
+  std::vector<LogTip> replaced = {};     // the AOF that this file has replaced, if that had been closed before
+};
+
 struct CopyReport {
   uint64_t folder = 0;  // the random ID of this node's AOF directory, or of its copy in memory; 0 if it has none
   bool whole = false;   // no storage shard is being replaced or truncated
@@ -50,6 +59,7 @@ struct CopyReport {
   bool from_snapshot = false;       // the data comes from an RDB file, and so may exist although the logs are empty
   bool asks_for_promise = false;    // with `probe`: see ReadLease
   bool emptied = false;             // the copy in memory has deleted keys for a full synchronization that failed
+  std::shared_ptr<const LoadedCopy> loaded = nullptr;  // null without an AOF
 };
 
 }  // namespace skein::bus

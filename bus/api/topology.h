@@ -205,6 +205,9 @@ struct ShardConfiguration {
   bool operator==(const ShardConfiguration&) const = default;
 };
 
+// What has become of an RDB file that somebody had put into a node's directory. The numbers are part of the protocol.
+enum class PlacedSnapshot : uint8_t { kNone = 0, kRestored = 1, kIgnored = 2 };
+
 struct QuorumStatus {
   QuorumState state = QuorumState::kOff;
   std::string waiting_for;  // what keeps the state from becoming kOn or kOff
@@ -235,6 +238,7 @@ struct QuorumStatus {
   uint64_t reconnects = 0;            // whenever this grows, a replica replaces its connections to the primary
   int64_t timeout_ms = 0;             // cluster-quorum-timeout, or its default
   IntactHistory intact_history = {};  // of its primary
+  PlacedSnapshot placed_snapshot = PlacedSnapshot::kNone;
   bool operator==(const QuorumStatus&) const = default;
 };
 

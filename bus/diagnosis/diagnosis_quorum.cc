@@ -316,6 +316,37 @@ void CheckVoters(const Cluster& cluster, const Shard& shard, Findings* out) {
   }
 }
 
+void CheckPlacedSnapshots(const Cluster& cluster, NodeIndex owner, Findings* out) {
+  constexpr char kSteps[] = "docs/recovery.md#restoring-a-shard-from-a-backup";
+  for (const NodeIndex node : cluster.ShardNodes(owner)) {
+    const proto::NodeStatus* const status = cluster.account(node);
+    if (status == nullptr) continue;
+    const std::string file = "The RDB file that was put into the directory of " + cluster.Name(node);
+    if (status->placed_snapshot() == static_cast<uint32_t>(PlacedSnapshot::kRestored)) {
+      out->push_back({kNote,
+                      "snapshot-restored",
+                      file + " has replaced the data of its shard",
+                      "Check the data. If the file has replaced an AOF, that is kept in the same directory as "
+                      "appendonlydir.replaced-SECONDS.",
+                      {cluster.Command(node, "INFO keyspace")},
+                      "Nothing more.",
+                      kSteps});
+    } else if (status->placed_snapshot() == static_cast<uint32_t>(PlacedSnapshot::kIgnored)) {
+      out->push_back({kRisk,
+                      "snapshot-ignored",
+                      file + " was ignored, because its shard had kept running or may have had later writes",
+                      absl::StrCat("To restore the shard from that backup, stop its replicas and then its primary ",
+                                   cluster.Name(owner),
+                                   ", copy the backup into the primary's directory again, and start "
+                                   "the primary before the replicas. If the shard's data is right, nothing needs to be "
+                                   "done, and this finding ends when the node restarts."),
+                      {cluster.Command(owner, "INFO replication")},
+                      "ACKNOWLEDGED WRITES: a restore gives up all that were made after the backup.",
+                      kSteps});
+    }
+  }
+}
+
 // ---- The mode
 
 void CheckMode(const Cluster& cluster, Findings* out) {
@@ -417,12 +448,13 @@ void CheckQuorum(const Cluster& cluster, Findings* out) {
       CheckCopies(cluster, shard, out);
       CheckVoters(cluster, shard, out);
     }
+    CheckPlacedSnapshots(cluster, owner, out);
     if (shard.configuration.takeovers == 0) continue;
     out->push_back({kNote,
                     "past-takeover",
                     absl::StrCat(shard.name, " may have lost acknowledged writes to CLUSTER FAILOVER TAKEOVER ",
                                  GovernedMode(cluster).unattended
-                                     ? "or to a restart without an in-sync copy, as after a power loss "
+                                     ? "or to a restart without an in-sync copy, as after a power loss or a restore "
                                  : CommitsInMemory(cluster) ? "or cluster-replace-lost-shards "
                                                             : "",
                                  "(takeovers: ", shard.configuration.takeovers, ")"),

@@ -112,18 +112,22 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   consensus_->Propose(newest, std::make_shared<const Configuration>(std::move(next)), stance);
 }
 
-void Candidate::ProposeRestart(const ConfigurationPtr& newest, const Member& self) {
+void Candidate::ProposeRestart(const ConfigurationPtr& newest, const Member& self, const std::vector<Member>& kept) {
   if (newest->takeovers == UINT32_MAX) return;  // only a faulty peer can have counted so far
+  std::vector<Member> members = kept;
+  members.insert(members.begin(), self);
+  const uint32_t takeovers = newest->takeovers + (kept.empty() ? 1 : 0);
   const Proposer* const running = consensus_->proposer();
-  if (running != nullptr && running->wanted() != nullptr && running->wanted()->takeovers != newest->takeovers) return;
+  const Configuration* const wanted = running != nullptr ? running->wanted().get() : nullptr;
+  if (wanted != nullptr && wanted->takeovers == takeovers && wanted->members == members) return;
   if (term_ == 0 || against_ != newest->version) term_ = random_->Next() | 1;
   against_ = newest->version;
   Configuration next = newest->Successor();
   next.primary = self.node;
-  next.members = {self};
+  next.members = std::move(members);
   next.term = term_;
   next.epoch = cluster_->DistinctEpoch(next.group, std::max(next.epoch, cluster_->MaxEpoch()) + 1);
-  ++next.takeovers;
+  next.takeovers = takeovers;
   consensus_->Propose(newest, std::make_shared<const Configuration>(std::move(next)), Stance());
 }
 

@@ -40,8 +40,9 @@ class Candidate {
   // Makes `self` the only member of a configuration that nobody votes on: the first, or that of a takeover. `first`
   // gives the group, version, epoch, slots, transfers and takeovers.
   void Found(Configuration first, const Member& self);
-  // In place of Tend: proposes `self` as the primary and only member, because every member is known to be lost.
-  void ProposeRestart(const ConfigurationPtr& newest, const Member& self);
+  // In place of Tend: proposes `self` as the primary, and as a member in the place of all but those in `kept`. It must
+  // have all records of one of those. If there are none, acknowledged writes are given up, which counts as a takeover.
+  void ProposeRestart(const ConfigurationPtr& newest, const Member& self, const std::vector<Member>& kept);
 
   // Whether this process has been elected as the primary of `configuration`, and has not resigned. A restarted process
   // has won nothing.

@@ -14,37 +14,57 @@ constexpr int64_t kQueryEveryMs = 90;
 // A node that is not a member has often been down for long, and must not delay every restart by a node timeout.
 constexpr int64_t kAwaitOutsiderMs = 1000;
 
-uint64_t OffsetOf(const std::vector<LogTip>& logs) {
-  uint64_t offset = 0;
-  for (const LogTip& log : logs) offset += log.end;
-  return offset;
-}
-
 copies::LogVersion VersionOf(const LogTip& log) { return copies::VersionOfTip(log.reign, log.epoch, log.end); }
 
 bool Includes(const LogTip& log, const LogTip& other) {
   return Compare(VersionOf(other), VersionOf(log)) == copies::Relation::kIncluded;
 }
 
-}  // namespace
+using EncodedLogs = google::protobuf::RepeatedPtrField<proto::CopyState::Log>;
 
-void Encode(const CopyState& state, proto::CopyState* out) {
-  out->set_copy(state.copy);
-  out->set_leads_term(state.leads_term);
-  out->set_shortened(state.shortened);
-  for (const LogTip& log : state.logs) {
-    proto::CopyState::Log* const added = out->add_logs();
+void EncodeLogs(const std::vector<LogTip>& logs, EncodedLogs* out) {
+  for (const LogTip& log : logs) {
+    proto::CopyState::Log* const added = out->Add();
     added->set_epoch(log.epoch);
     added->set_reign(log.reign);
     added->set_end(log.end);
   }
 }
 
+std::vector<LogTip> DecodeLogs(const EncodedLogs& in) {
+  std::vector<LogTip> logs;
+  for (const proto::CopyState::Log& log : in) logs.push_back({log.epoch(), log.reign(), log.end()});
+  return logs;
+}
+
+}  // namespace
+
+uint64_t OffsetOf(const std::vector<LogTip>& logs) {
+  uint64_t offset = 0;
+  for (const LogTip& log : logs) offset += log.end;
+  return offset;
+}
+
+void Encode(const CopyState& state, proto::CopyState* out) {
+  out->set_copy(state.copy);
+  out->set_leads_term(state.leads_term);
+  out->set_shortened(state.shortened);
+  EncodeLogs(state.logs, out->mutable_logs());
+  EncodeLogs(state.replaced, out->mutable_replaced());
+  out->set_consent_term(state.consent.term);
+  out->set_consent_copy(state.consent.copy);
+  out->set_restored(state.restored);
+}
+
 std::optional<CopyState> Decode(const proto::CopyState& in) {
-  if (in.logs_size() > kMaxLogs) return std::nullopt;
-  CopyState state{in.copy(), in.leads_term(), in.shortened()};
-  for (const proto::CopyState::Log& log : in.logs()) state.logs.push_back({log.epoch(), log.reign(), log.end()});
-  return state;
+  if (in.logs_size() > kMaxLogs || in.replaced_size() > kMaxLogs) return std::nullopt;
+  return CopyState{.copy = in.copy(),
+                   .leads_term = in.leads_term(),
+                   .shortened = in.shortened(),
+                   .logs = DecodeLogs(in.logs()),
+                   .replaced = DecodeLogs(in.replaced()),
+                   .consent = {in.consent_term(), in.consent_copy()},
+                   .restored = in.restored()};
 }
 
 void CopyCheck::OnReport(const CopyReport& report) {
@@ -76,6 +96,21 @@ void CopyCheck::Verify(uint64_t term) {
 bool CopyCheck::shortened() const {
   return verdict_ != Verdict::kVerified &&
          (lost_synced_ || (!logs_.empty() && OffsetOf(logs_) < groups_->Committed(group_)));
+}
+
+const CopyState* CopyCheck::AnswerOf(const NodeId& peer) const {
+  const auto found = answers_.find(peer);
+  return found != answers_.end() ? &found->second.state : nullptr;
+}
+
+bool CopyCheck::IsIntact(const Member& member) const {
+  const CopyState* const theirs = AnswerOf(member.node);
+  return theirs != nullptr && theirs->copy == member.copy && !theirs->shortened && !theirs->logs.empty() &&
+         OffsetOf(theirs->logs) >= groups_->Committed(group_);
+}
+
+bool CopyCheck::HasAllOf(const Member& member) const {
+  return IsIntact(member) && std::ranges::equal(logs_, AnswerOf(member.node)->logs, Includes);
 }
 
 std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& self, bool cut_off) {
@@ -151,11 +186,15 @@ void CopyCheck::ChooseSources(const Configuration& newest) {
     // Only a member's later reign is known to be this group's. A divergent log cannot fetch it, and then that member
     // stands instead, so it must be intact and must not wait for this node in turn.
     const bool successor =
-        newest.HasMember({node, theirs.copy}) && !theirs.shortened &&
-        OffsetOf(theirs.logs) >= groups_->Committed(group_) &&
+        newest.HasMember({node, theirs.copy}) && IsIntact({node, theirs.copy}) &&
         std::ranges::equal(theirs.logs, logs_, std::greater_equal<>(), &LogTip::epoch, &LogTip::epoch);
     nodes.push_back(node);
-    for (size_t i = 0; i < logs_.size(); ++i) offers[i].push_back({VersionOf(theirs.logs[i]), successor});
+    for (size_t i = 0; i < logs_.size(); ++i) {
+      // A member's log supersedes an empty one, even if its reign is the group's first and has epoch 0.
+      LogTip tip = theirs.logs[i];
+      if (logs_[i].end == 0 && tip.end != 0) tip.epoch = std::max<uint64_t>(tip.epoch, 1);
+      offers[i].push_back({VersionOf(tip), successor});
+    }
   }
   for (size_t i = 0; i < logs_.size(); ++i) {
     if (const std::optional<size_t> best = ChooseSource(VersionOf(logs_[i]), offers[i])) {

@@ -25,7 +25,17 @@ struct CopyState {
   uint64_t leads_term = 0;        // 0 unless the node is an elected and promoted primary
   bool shortened = false;         // it is known to have lost records
   std::vector<LogTip> logs = {};  // empty while the data is not whole
+
+  // ---- See snapshot_restore.h.
+  std::vector<LogTip> replaced = {};  // LoadedCopy::replaced, while the node offers to restore the shard
+  // The primary of `term` lets the node with `copy` restore the shard.
+  struct Consent {
+    uint64_t term = 0, copy = 0;
+  };
+  Consent consent = {0, 0};
+  bool restored = false;  // the node has restored the shard
 };
+uint64_t OffsetOf(const std::vector<LogTip>& logs);
 void Encode(const CopyState& state, proto::CopyState* out);
 // Returns nothing if the message exceeds a limit.
 std::optional<CopyState> Decode(const proto::CopyState& in);
@@ -62,6 +72,15 @@ class CopyCheck {
   const std::vector<NodeId>& sources() const { return sources_; }
   // Where the log of sources()[shard] ended when it was compared.
   uint64_t source_end(size_t shard) const { return source_ends_[shard]; }
+
+  // The other nodes of the group, until the copy is verified.
+  const std::vector<NodeId>& peers() const { return peers_; }
+  // Returns null unless that peer has answered recently.
+  const CopyState* AnswerOf(const NodeId& peer) const;
+  // Whether `member` has answered, and nothing suggests that it lacks a record.
+  bool IsIntact(const Member& member) const;
+  // Whether `member` is intact, and this copy has all its records.
+  bool HasAllOf(const Member& member) const;
 
  private:
   struct Answer {

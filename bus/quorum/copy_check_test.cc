@@ -62,6 +62,13 @@ TEST_F(RestartedCopy, YieldsToALaterReignOnlyOfAMemberThatDoesNotYieldItself) {
   EXPECT_EQ(Answer(3, {{9, 90, 500}, {9, 91, 500}}), Verdict::kBest);
 }
 
+TEST_F(RestartedCopy, FillsAnEmptyLogFromAMemberInItsFirstReign) {
+  check_.OnReport({.replicas = {}, .logs = std::vector<LogTip>(2)});
+  Answer(3, {{0, 90, 500}, {0, 91, 500}});
+  EXPECT_EQ(Answer(1, {{0, 50, 100}, {}}), Verdict::kComparing);
+  EXPECT_EQ(check_.sources(), (std::vector{Id(1), NodeId()}));
+}
+
 TEST_F(RestartedCopy, DoesNotStandWithoutWhatWasSyncedOrCommitted) {
   cluster_.suspected = {Id(1)};
   Report(100, 100, /*shortened=*/true);

@@ -109,6 +109,12 @@ void GroupAssertions::CheckElection(const quorum::Configuration& base, const quo
   if (next.takeovers != base.takeovers) {  // see shard_restart.h
     ++expected.takeovers;
     expected.members.assign(1, obeyed_.self);
+  } else if (!base.HasMember(obeyed_.self) && next.HasMember(obeyed_.self)) {
+    const auto kept = [&](const quorum::Member& member) { return base.HasMember(member); };
+    CHECK(base.primary == next.primary && std::ranges::any_of(next.members, kept))
+        << "rule 7: a new copy stands without an intact member";
+    CheckNotShortened();
+    expected.members = next.members;
   } else {
     CHECK(base.HasMember(obeyed_.self)) << "rule 7: a node stands with a copy that is not the member";
     CheckNotShortened();

@@ -11,6 +11,8 @@
 namespace skein::bus {
 namespace {
 
+using RestoreRole = quorum::SnapshotRestore::Role;
+
 // The stages that both protocols have share their numbers.
 Transfers ToRecordTransfers(const std::vector<quorum::Transfer>& transfers) {
   Transfers out;
@@ -60,6 +62,12 @@ uint64_t EpochOfOwnRank(const NodeTable& table, const NodeId& group, uint64_t le
 
 }  // namespace
 
+void QuorumGroup::Load(const proto::NodeState& state) {
+  incarnation_ = state.incarnation();
+  const proto::GroupConfiguration& saved = parts_.own->record().configuration();
+  if (!saved.ended()) restore_.OnLoad(saved.term());
+}
+
 NodeId QuorumGroup::id() const { return NodeId::FromBytes(parts_.own->record().shard_id()).value_or(NodeId()); }
 
 bool QuorumGroup::governed() const {
@@ -86,6 +94,8 @@ void QuorumGroup::OnReport(const DataPlaneEvent& event) {
   whole_ = report.whole;
   reported_ = true;
   check_.OnReport(report);
+  restore_.OnReport(report, parts_.options->unattended && governed() &&
+                                (!parts_.options->no_failover || newest()->primary == self().node));
   intact_.OnReport(report);
   assertions_.OnReport(event, leader());
   if (!governed()) return;
@@ -112,11 +122,27 @@ void QuorumGroup::AnswerQueries(const CopyReport& report) {
   if (querying_.empty()) return;
   auto message = std::make_shared<proto::BusMessage>();
   const uint64_t term = leader_.has_value() ? leader_->saved().term : 0;
-  Encode(quorum::CopyState{self().copy, term, check_.shortened(), report.logs}, message->mutable_copy_state());
+  quorum::CopyState state{self().copy, term, check_.shortened(), report.logs};
+  restore_.Describe(&state);
+  Encode(state, message->mutable_copy_state());
   for (const NodeId& id : std::exchange(querying_, {})) {
     const Node* const to = parts_.table->Find(id);
     if (to != nullptr) parts_.out->SendTo(*to, message);
   }
+}
+
+void QuorumGroup::OnAnswer(const NodeId& from, quorum::CopyState state) {
+  restore_.OnAnswer(state);
+  check_.OnAnswer(from, std::move(state));
+}
+
+void QuorumGroup::ConcludeRestore(RestoreRole role) {
+  if (!restore_.Conclude(role)) return;
+  parts_.out->Note(EventKind::kQuorum,
+                   restore_.outcome() == PlacedSnapshot::kRestored
+                       ? "the RDB file that was put into this node's directory is now the data of its shard"
+                       : "the RDB file that was put into this node's directory is IGNORED, because its shard has kept "
+                         "running or may have later writes. CLUSTER DOCTOR explains how to restore it");
 }
 
 void QuorumGroup::CheckCopy(const quorum::Configuration& configuration, bool cut_off) {
@@ -127,8 +153,10 @@ void QuorumGroup::CheckCopy(const quorum::Configuration& configuration, bool cut
     if (const Node* to = parts_.table->Find(id); to != nullptr && to->link() != 0) parts_.out->SendTo(*to, message);
   }
   assertions_.OnVerdict(configuration, check_.verdict());
+  restore_.Tend(configuration, self(), check_, parts_.consensus->groups().Committed(configuration.group));
   if (check_.verdict() == quorum::CopyCheck::Verdict::kVerified) {
     intact_.OnVerified(parts_.table->Find(configuration.primary));
+    ConcludeRestore(RestoreRole::kReplica);
   }
   if (lost || !lost_copy()) return;
   parts_.out->Note(EventKind::kQuorum,
@@ -194,7 +222,7 @@ void QuorumGroup::Obey() {
   }
   if (!promoted) {
     leader_.reset();
-    Promote(*configuration, restarts);
+    Promote(*configuration, /*recovers=*/restarts && !restart_restores_);
   }
   if (!configuration->ended) TakeSlots(*configuration);
   // The record of a new primary becomes visible only when the data plane has been promoted.
@@ -214,7 +242,7 @@ void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
                    absl::StrCat("configuration ", configuration.version.number, ": ", Summary(configuration)));
 }
 
-void QuorumGroup::Promote(const quorum::Configuration& configuration, bool restarts) {
+void QuorumGroup::Promote(const quorum::Configuration& configuration, bool recovers) {
   CHECK(configuration.primary == self().node && (configuration.ended || configuration.HasMember(self())))
       << "rule 3: only an elected member is promoted";
   assertions_.OnPromote(configuration);
@@ -230,9 +258,10 @@ void QuorumGroup::Promote(const quorum::Configuration& configuration, bool resta
   const Node* const predecessor = own.PrimaryIn(*parts_.table);
   parts_.promotion->Cancel();
   const bool elected = configuration.epoch != configuration.version.generation;  // a takeover starts a generation
+  ConcludeRestore(elected && !recovers ? RestoreRole::kPrimary : RestoreRole::kRecoveringPrimary);
   // After a restart, the data plane also asks every replica. Unlike CopyCheck, it can compare logs of different reigns.
   parts_.promotion->Win(
-      {.epoch = configuration.epoch, .claims = slots_, .confirming = {}, .in_sync = elected && !restarts},
+      {.epoch = configuration.epoch, .claims = slots_, .confirming = {}, .in_sync = elected && !recovers},
       predecessor != nullptr ? *predecessor : *parts_.table->self(),
       absl::StrCat("primary of configuration ", configuration.version.number));
   if (!elected) DismissLostWitnesses(*parts_.table, &own);
@@ -297,13 +326,16 @@ uint64_t QuorumGroup::MinEpoch() {
   return least;
 }
 
-void QuorumGroup::Restart() {
+void QuorumGroup::Restart(const std::vector<quorum::Member>& kept) {
   const quorum::ConfigurationPtr configuration = newest();
   restarting_ = true;
   CheckCopy(*configuration, /*cut_off=*/false);
   if (!whole_ || check_.verdict() == quorum::CopyCheck::Verdict::kComparing) return;
+  const auto fetched = [this](const quorum::Member& member) { return check_.HasAllOf(member); };
+  if (!kept.empty() && !(check_.may_stand() && std::ranges::any_of(kept, fetched))) return;
   restart_takeovers_ = configuration->takeovers + 1;
-  candidate_.ProposeRestart(configuration, self());
+  restart_restores_ = false;
+  candidate_.ProposeRestart(configuration, self(), kept);
 }
 
 void QuorumGroup::Propose(bool end) {
@@ -354,8 +386,14 @@ void QuorumGroup::Stand(const quorum::ConfigurationPtr& configuration) {
   const bool cut_off = IsCutOff(configuration->primary);
   parts_.promotion->watch().SetCutOff(cut_off || parts_.view->HandicapsOf(configuration->primary) == kPortUnreachable);
   CheckCopy(*configuration, cut_off);
+  if (restore_.due()) {
+    restart_takeovers_ = configuration->takeovers + 1;
+    restart_restores_ = true;
+    return candidate_.ProposeRestart(configuration, self(), /*kept=*/{});
+  }
+  const bool defers = restore_.defers() && !candidate_.forced(configuration->term);
   candidate_.Tend(configuration, {.self = self(),
-                                  .whole = whole_ && check_.may_stand(),
+                                  .whole = whole_ && check_.may_stand() && !defers,
                                   .automatic = !parts_.options->no_failover,
                                   .verified = check_.verdict() == quorum::CopyCheck::Verdict::kVerified,
                                   .cut_off = cut_off,
@@ -368,6 +406,7 @@ void QuorumGroup::Found(quorum::Configuration first, bool takeover) {
   assertions_.OnFounded(newest()->term);
   check_.Verify(newest()->term);
   if (takeover) return;
+  ConcludeRestore(RestoreRole::kPrimary);
   promoted_term_ = newest()->term;
   slots_ = ToSet(newest()->slots);
   leader_.reset();

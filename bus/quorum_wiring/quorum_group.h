@@ -15,6 +15,7 @@
 #include "bus/quorum/consensus.h"
 #include "bus/quorum/copy_check.h"
 #include "bus/quorum/leader.h"
+#include "bus/quorum/snapshot_restore.h"
 #include "bus/quorum_wiring/group_assertions.h"
 #include "bus/quorum_wiring/intact_tracker.h"
 #include "bus/quorum_wiring/liveness.h"
@@ -51,21 +52,22 @@ class QuorumGroup {
         candidate_(parts.view, parts.consensus, parts.random),
         check_(parts.view, &parts.consensus->groups()) {}
 
-  void Load(const proto::NodeState& state) { incarnation_ = state.incarnation(); }
+  void Load(const proto::NodeState& state);
   void Save(proto::NodeState* state) const { state->set_incarnation(*incarnation_); }
   void OnReport(const DataPlaneEvent& event);
   // A query is answered with the next report, so that the answer is not older than the sender's process.
   void OnQuery(const Node& from);
   void AnswerQueries(const CopyReport& report);
+  void OnAnswer(const NodeId& from, quorum::CopyState state);
   // Discards all state about the former group if this node has joined another group.
   void NoteGroup();
   // Brings the node's record, role and slots in line with the newest configuration.
   void Obey();
   // Stands for election, or proposes the leader's next change. `end`: the mode is being switched off.
   void Propose(bool end);
-  // In place of Propose, when every member is lost: fetches the best log of each storage shard from the group's nodes,
-  // and then proposes this node as the only member.
-  void Restart();
+  // In place of Propose, when every member but those in `kept` is lost: fetches the best log of each storage shard from
+  // the group's nodes, and then proposes this node in the place of the lost members.
+  void Restart(const std::vector<quorum::Member>& kept);
   // Creates a configuration without a vote. A takeover also promotes this node.
   void Found(quorum::Configuration first, bool takeover);
 
@@ -82,8 +84,8 @@ class QuorumGroup {
   bool lost_copy() const;
   // Whether this process has ever been the elected primary.
   bool has_led() const { return promoted_term_ != 0; }
-  quorum::CopyCheck& check() { return check_; }
   const quorum::CopyCheck& check() const { return check_; }
+  const quorum::SnapshotRestore& restore() const { return restore_; }
   // See QuorumStatus::repair_from.
   std::vector<QuorumStatus::RepairSource> RepairSources() const;
   // Returns null unless this node is the elected and promoted primary. The Leader still exists after the group's final
@@ -104,8 +106,9 @@ class QuorumGroup {
 
  private:
   void WriteRecord(const quorum::Configuration& configuration);
-  // `restarts`: see Restart.
-  void Promote(const quorum::Configuration& configuration, bool restarts);
+  // `recovers`: other nodes may have records that this one must fetch.
+  void Promote(const quorum::Configuration& configuration, bool recovers);
+  void ConcludeRestore(quorum::SnapshotRestore::Role role);
   void TakeSlots(const quorum::Configuration& configuration);
   void FollowPrimary(const quorum::Configuration& configuration);
   void CheckCopy(const quorum::Configuration& configuration, bool cut_off);
@@ -116,6 +119,7 @@ class QuorumGroup {
   const Parts parts_;
   quorum::Candidate candidate_;
   quorum::CopyCheck check_;
+  quorum::SnapshotRestore restore_;
   IntactTracker intact_;
   GroupAssertions assertions_{parts_.table, parts_.options, parts_.view, parts_.consensus};
   std::vector<NodeId> querying_;  // the nodes of this group whose queries await an answer, without duplicates
@@ -132,6 +136,7 @@ class QuorumGroup {
   bool whole_ = false, reported_ = false;
   bool restarting_ = false;                    // Restart has been called since the last Propose
   std::optional<uint32_t> restart_takeovers_;  // the number of takeovers after the restart that this node has proposed
+  bool restart_restores_ = false;              // That restart gives up the other copies' data for a snapshot.
   bool flows_silent_ = false;  // the flows from the primary are silent, although this replica is healthy
   // Since when this replica, although healthy, has been waiting for the first data from its primary.
   int64_t unheard_since_ms_ = -1;

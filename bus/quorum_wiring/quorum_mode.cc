@@ -132,7 +132,7 @@ void QuorumMode::OnMessage(const Node& from, const proto::CopyState& in) {
   if (in.starved_ms() != 0) return stalled_flows_.OnAnswer(from, in);
   if (std::optional<quorum::CopyState> state = quorum::Decode(in)) {
     group_.assertions().OnCopyState(in);
-    group_.check().OnAnswer(from.id(), *std::move(state));
+    group_.OnAnswer(from.id(), *std::move(state));
   } else {
     ++parts_.stats->messages_refused;
   }
@@ -227,7 +227,8 @@ void QuorumMode::Tend(Phase phase) {
   if ((parts_.dirty->Has(Dirty::kPublish) && nodes <= parts_.options->small_cluster) || now >= next_census_ms_) {
     next_census_ms_ = now + std::max(kCensusEveryMs, static_cast<int64_t>(nodes));
     census_ = QuorumCensus(*parts_.table, groups());
-    if (parts_.options->unattended) AdmitRestoredVoter(*parts_.table, view_, &consensus_, parts_.out);
+    if (parts_.options->unattended)
+      AdmitRestoredVoter(*parts_.table, *parts_.successors, view_, &consensus_, parts_.out);
   }
   TendFounding();
   SendPaxos();
@@ -377,7 +378,7 @@ bool SameOwnStatus(const QuorumStatus& a, const QuorumStatus& b) {
   const auto fields = [](const QuorumStatus& s) {
     return std::tie(s.state, s.waiting_for, s.governed, s.leading, s.term, s.copy, s.awaited, s.good_replicas,
                     s.stopped, s.verified, s.repair_from, s.slow, s.unfit, s.isolated, s.reconnects, s.timeout_ms,
-                    s.copy_kind, s.unreachable);
+                    s.copy_kind, s.unreachable, s.placed_snapshot);
   };
   return fields(a) == fields(b);
 }
@@ -410,6 +411,7 @@ void QuorumMode::UpdateStatus() {
   next.stopped = WhyStopped(next.governed);
   next.verified = group_.check().verdict() == quorum::CopyCheck::Verdict::kVerified;
   next.repair_from = group_.RepairSources();
+  next.placed_snapshot = group_.restore().outcome();
   next.reconnects = stalled_flows_.reconnects();
   next.timeout_ms = liveness_.quorum_timeout_ms();
 

@@ -43,7 +43,9 @@ bool ShardRestart::Tend() {
   });
   // write-commit quorum refuses the directive.
   const bool enabled = parts_.options->unattended || (automatic_ && parts_.options->quorum);
-  if (!enabled || !governed || in_sync || self.copy == 0) {
+  const quorum::SnapshotRestore& restore = parts_.group->restore();
+  const bool restores = restore.due() || (restore.offers() && governed && newest->primary == self.node);
+  if (!enabled || !governed || in_sync || restores || self.copy == 0) {
     notices_.erase(self.node);
     lost_ = nullptr;
     return false;
@@ -52,7 +54,7 @@ bool ShardRestart::Tend() {
     next_look_ms_ = now + kAnnounceLossMs;
     Look(newest);
   }
-  if (lost_ == newest) parts_.group->Restart();
+  if (lost_ == newest) parts_.group->Restart(kept_);
   return lost_ == newest;
 }
 
@@ -60,13 +62,27 @@ void ShardRestart::Look(const quorum::ConfigurationPtr& newest) {
   const quorum::ConfigurationPtr before = std::exchange(lost_, nullptr);
   const std::vector<NodeId> nodes = parts_.view->NodesOf(newest->group);
   Announce(*newest, nodes, /*fetching=*/before == newest);
-  const auto lost = [this](const quorum::Member& member) { return IsLost(member); };
-  if (!std::ranges::all_of(newest->members, lost) || ChooseHeir(*newest, nodes) != parts_.group->self().node) return;
+  const bool kept_any = !std::exchange(kept_, newest->members).empty();
+  std::erase_if(kept_, [this](const quorum::Member& member) { return IsLost(member); });
+  if (kept_.empty() ? ChooseHeir(*newest, nodes) != parts_.group->self().node : !ContinuesFromKept(*newest)) return;
   lost_ = newest;
-  if (before == newest) return;
+  if (before == newest && kept_any == !kept_.empty()) return;
+  if (!kept_.empty()) {
+    return parts_.out->Note(EventKind::kQuorum,
+                            "no in-sync copy may be promoted: this primary continues once it has all their records");
+  }
   parts_.out->Note(EventKind::kQuorum,
                    "every in-sync copy is lost: proposes to start the shard again with the best data that is left");
   parts_.out->Add(Fact{Fact::Type::kFailoverAsked, FailoverCause::kTakeover});
+}
+
+// No write can be acknowledged while this node does not lead, so the answers of the members stay valid.
+bool ShardRestart::ContinuesFromKept(const quorum::Configuration& newest) const {
+  const quorum::Member self = parts_.group->self();
+  const auto never_promoted = [this](const quorum::Member& member) { return parts_.view->NeverPromoted(member.node); };
+  const auto intact = [this](const quorum::Member& member) { return parts_.group->check().IsIntact(member); };
+  return parts_.options->unattended && newest.primary == self.node && !newest.HasMember(self) &&
+         std::ranges::all_of(kept_, never_promoted) && std::ranges::any_of(kept_, intact);
 }
 
 void ShardRestart::Announce(const quorum::Configuration& newest, const std::vector<NodeId>& nodes, bool fetching) {

@@ -5,6 +5,9 @@
 // reported a loss, the node with the best data fetches what the others have beyond it, and proposes itself as the only
 // member. The voters decide on that proposal as on any other change, so only one node can succeed, and a node with an
 // outdated configuration cannot.
+//
+// A primary that has lost its copy does the same if the only members left are replicas that are never promoted. It
+// first fetches every record of one of them, so nothing is given up.
 #ifndef SKEIN_BUS_QUORUM_WIRING_SHARD_RESTART_H_
 #define SKEIN_BUS_QUORUM_WIRING_SHARD_RESTART_H_
 
@@ -48,6 +51,8 @@ class ShardRestart {
 
   // Reports this node's loss, and sets `lost_` if this node must restart the shard.
   void Look(const quorum::ConfigurationPtr& newest);
+  // Whether this node is the primary, and may continue with the records of `kept_`.
+  bool ContinuesFromKept(const quorum::Configuration& newest) const;
   void Announce(const quorum::Configuration& newest, const std::vector<NodeId>& nodes, bool fetching);
   // Returns the node that should restart the shard. The ID is empty while a running node has not answered, or if no
   // node may lead.
@@ -59,6 +64,7 @@ class ShardRestart {
   quorum::Member last_in_sync_;       // this node's copy when it was last a member
   std::map<NodeId, Notice> notices_;  // of the group's nodes, including this one
   quorum::ConfigurationPtr lost_;     // the configuration that this node proposes to replace
+  std::vector<quorum::Member> kept_;  // its members that are not lost
   int64_t next_look_ms_ = 0;
 };
 

@@ -19,6 +19,7 @@ std::string OwnView(const Topology& topology, const ClusterEvents& events, bool 
   account.set_readmission_waits_for(topology.readmission_waits_for);
   for (const std::string& id : topology.quorum.slow) account.add_slow_replica(id);
   account.set_unreachable_primary(topology.quorum.unreachable);
+  account.set_placed_snapshot(static_cast<uint32_t>(topology.quorum.placed_snapshot));
   for (const auto& [id, handicaps] : topology.quorum.unfit) {
     proto::NodeStatus::UnfitReplica* const replica = account.add_unfit_replica();
     replica->set_id(id);

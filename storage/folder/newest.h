@@ -19,6 +19,7 @@ struct FoundLog {
   struct PerShard {
     Lsn end = 0;
     std::vector<Reign> history;  // oldest first
+    bool operator==(const PerShard&) const = default;
   };
   std::vector<PerShard> shards;
   // When the AOF was disabled on a running node; 0 if it was not.
@@ -42,7 +43,8 @@ struct Verdict {
   std::vector<bool> from_dump = {};  // by shard, with kEach
   // With kLog: the log covers everything in the RDB file, which can therefore be overwritten safely.
   bool dump_in_log = false;
-  bool restored = false;  // With kDump: it wins because somebody has put it there, whatever its age.
+  // With kDump, if it wins because somebody has put it there, whatever its age: the logs that it replaces.
+  std::vector<FoundLog::PerShard> restored_over = {};
   bool operator==(const Verdict&) const = default;
 };
 

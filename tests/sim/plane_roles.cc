@@ -51,6 +51,7 @@ class QuorumPlane::Copy final : public role::CopyView {
 void QuorumPlane::Start(int n, const proto::NodeState* state) {
   const bool serves = state == nullptr || plant_ == QuorumPlant::kServesUnelected;
   const bus::Begins begins = serves ? bus::Begins::kPrimary : bus::BeginsAs(*state);
+  nodes_[n].loaded = std::make_shared<const bus::LoadedCopy>(DescribeLoaded(nodes_[n]));
   nodes_[n].machine =
       std::make_unique<role::RoleMachine>(begins != bus::Begins::kPrimary, begins == bus::Begins::kPrimaryWithReplicas);
   GiveLeasePromise(n);

@@ -139,6 +139,29 @@ void QuorumPlane::LoseUnsynced(int n) {
   nodes_[n].copy = 0;
 }
 
+void QuorumPlane::PlaceSnapshot(int n, const Lsns& saved) {
+  Node& node = nodes_[n];
+  for (int shard = 0; shard < kStorageShards; ++shard) {
+    Log& log = node.logs[shard];
+    node.replaced.push_back({.epoch = log.records.back().epoch, .end = log.end()});
+    log.records.resize(saved[shard]);
+  }
+  DropPartialTransactions(&node);
+  node.folder = world_.random().Next() | 1;
+  node.copy = 0;
+}
+
+bus::LoadedCopy QuorumPlane::DescribeLoaded(const Node& node) {
+  bus::LoadedCopy loaded{.placed = !node.replaced.empty(), .replaced = node.replaced};
+  for (const Log& log : node.logs) {
+    size_t end = log.end();
+    loaded.offset += end;
+    while (end != 0 && log.records[end - 1].reign_start == end - 1) --end;
+    loaded.last_writes.push_back({.epoch = end == 0 ? 0 : log.records[end - 1].epoch, .end = end});
+  }
+  return loaded;
+}
+
 // ---- Roles
 
 void QuorumPlane::Apply(int n, const bus::TopologyPtr& topology) {
@@ -253,6 +276,7 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
   const Lsns ends = Ends(n);
   event->positions.assign(ends.begin(), ends.end());
   event->copies.folder = node.folder;
+  event->copies.loaded = node.loaded;
   const role::Role& role = node.machine->role();
   event->healthy &= !role.restarted || !role.fetching;
   event->copies.whole = !role.restarted && Complete(node) &&

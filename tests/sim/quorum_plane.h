@@ -62,6 +62,8 @@ class QuorumPlane final : public DataPlane {
   void Shorten(int n, bool rolled_back);
   // The node, which must be down, loses the ends of its logs and its copy ID, as an unsynced copy does with its host.
   void LoseUnsynced(int n);
+  // The node, which must be down, replaces its logs with a snapshot that it has saved when they ended at `saved`.
+  void PlaceSnapshot(int n, const Lsns& saved);
   // It has been shortened, and the engine has not verified it since.
   bool damaged(int n) const { return nodes_[n].damaged; }
 
@@ -157,6 +159,8 @@ class QuorumPlane final : public DataPlane {
     std::string group;
     std::array<Log, kStorageShards> logs;
     bool damaged = false;
+    std::vector<bus::LogTip> replaced;  // by PlaceSnapshot
+    std::shared_ptr<const bus::LoadedCopy> loaded;
     std::unique_ptr<role::RoleMachine> machine;                     // null while the node is down
     std::multimap<int64_t, role::Event> events;                     // by the time at which they reach the machine
     std::vector<std::pair<std::string, role::Answered>> inquiries;  // with the ID of the peer
@@ -183,6 +187,7 @@ class QuorumPlane final : public DataPlane {
   Record& Append(Log* log);
   void BeginReign(Log* log, uint64_t epoch);
   void AppendWrite(int n, int part, Value value);
+  static bus::LoadedCopy DescribeLoaded(const Node& node);
   // Whether the node has both parts of each of its transactions.
   static bool Complete(const Node& node);
   // Shortens the logs until that holds, as a start does.

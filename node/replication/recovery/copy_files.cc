@@ -6,19 +6,22 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
+#include "glog/logging.h"
 #include "node/config/commit_modes.h"
 #include "node/config/implied_aof.h"
 #include "node/config/start.h"
 #include "node/replication/loop_replication.h"
+#include "storage/folder/copy_id.h"
 #include "storage/folder/ownership.h"
+#include "storage/folder/placed_snapshot.h"
 #include "storage/log/record_log.h"
 
 namespace skein::node {
 namespace {
 
-bus::LogTip TipOf(const storage::RecordLog& log, storage::Lsn end) {
+bus::LogTip TipOf(const std::vector<storage::Reign>& history, storage::Lsn end) {
   bus::LogTip tip{.end = end};
-  for (const storage::Reign& reign : log.HistoryUpTo(end)) {
+  for (const storage::Reign& reign : history) {
     tip.epoch = std::max(tip.epoch, reign.epoch);
     std::memcpy(&tip.reign, reign.id.data(), sizeof tip.reign);
   }
@@ -58,16 +61,43 @@ void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis
     if (!configured_primary_.empty()) copy_->origins().SetSource(configured_primary_);
     return;
   }
-  kind_switch_.Load(options, quorum);
-  std::vector<storage::Lsn> ends(node_->shard_count());
-  for (uint32_t shard = 0; shard < ends.size(); ++shard) ends[shard] = node_->ShardEnd(shard);
-  synced_offsets_.Load(options, StoredId(), ends);
+  std::vector<storage::Lsn> ends;
+  std::vector<storage::LogPosition> logs;
+  for (uint32_t shard = 0; shard < histories.size(); ++shard) {
+    ends.push_back(node_->ShardEnd(shard));
+    logs.push_back({ends.back(), histories[shard]});
+  }
   if (node_->data().report().restored ||
       std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
     copy_->origins().SetLoadedSnapshot(snapshot_ms);
+  if (node_->data().logged()) loaded_ = std::make_shared<const bus::LoadedCopy>(DescribeLoaded(options, logs));
+  kind_switch_.Load(options, quorum);
+  synced_offsets_.Load(options, StoredId(), ends);
   std::vector<DataOrigin> origins =
       origin_file_.Load(options, storage::NodeFilePath(options, "data-origin"), histories);
   for (uint32_t shard = 0; shard < origins.size(); ++shard) copy_->origins().Set(shard, std::move(origins[shard]));
+}
+
+bus::LoadedCopy CopyFiles::DescribeLoaded(const storage::DataSetOptions& options,
+                                          const std::vector<storage::LogPosition>& logs) const {
+  bus::LoadedCopy loaded;
+  bool untouched = true;
+  for (const storage::LogPosition& log : logs) {
+    loaded.offset += log.end;
+    untouched &= log.history.empty() || node_->data().report().restored;
+    const storage::LogPosition data = PositionOfData(log);
+    loaded.last_writes.push_back(TipOf(data.history, data.end));
+  }
+  const std::optional<storage::PlacedSnapshot> placed = storage::FindPlacedSnapshot(options);
+  // A node that has run without an AOF has kept no record of its own snapshots.
+  loaded.placed =
+      placed.has_value() && untouched && placed->sum_of_ends == loaded.offset && !storage::IsMarkedInMemory(options);
+  if (loaded.placed) {
+    for (const auto& [epoch, end] : placed->replaced) loaded.replaced.push_back({.epoch = epoch, .end = end});
+  } else if (const absl::Status removed = storage::NotePlacedSnapshot(options, std::nullopt); !removed.ok()) {
+    LOG(WARNING) << removed.message();
+  }
+  return loaded;
 }
 
 void CopyFiles::UpdateOrigins(const bus::Topology& topology) {
@@ -139,6 +169,7 @@ bus::CopyReport CopyFiles::Report(bool recovering) const {
                          .probe = node_->shards().copies().last_probe()};
   report.asks_for_promise = node_->shards().copies().lease().AsksForPromise(report.probe);
   report.kind = folder_id_.kind();
+  report.loaded = loaded_;
   report.from_snapshot = copy_->origins().loaded_snapshot_ms() != 0;
   report.emptied = !report.whole && kind_switch_.emptied();
   if (report.folder == 0 || !report.whole) return report;
@@ -153,7 +184,7 @@ bus::CopyReport CopyFiles::Report(bool recovering) const {
     const storage::Lsn kept = node_->shards().copies().confirms_applied() ? log->written() : log->durable();
     const storage::Lsn end = node_->ShardEnd(host->index);
     report.durable.push_back(std::min(kept, end));
-    report.logs.push_back(TipOf(*log, end));
+    report.logs.push_back(TipOf(log->HistoryUpTo(end), end));
   }
   return report;
 }

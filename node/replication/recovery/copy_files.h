@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -16,6 +17,7 @@
 #include "node/replication/recovery/folder_id.h"
 #include "node/replication/recovery/origin_file.h"
 #include "node/replication/recovery/synced_offsets.h"
+#include "storage/log/position.h"
 
 namespace skein::node {
 
@@ -55,16 +57,20 @@ class CopyFiles {
  private:
   // The ID under which synced-offsets is kept, or 0.
   uint64_t StoredId() const { return folder_id_.kind() == bus::CopyKind::kMemory ? 0 : folder_id_.get(); }
+  // `logs` are those that have been loaded from the AOF. Call it before the kind of the copy is stored.
+  bus::LoadedCopy DescribeLoaded(const storage::DataSetOptions& options,
+                                 const std::vector<storage::LogPosition>& logs) const;
   // Returns what the file of a standalone node should say, if it has one, and chooses its paths.
   std::optional<DataOrigin> PrepareStandaloneOrigin();
 
   ReplicationHost* const node_;
   LocalCopy* const copy_;
   OriginFile origin_file_;
-  std::string first_path_;          // of a standalone node's origin file at startup
-  std::string configured_primary_;  // the address in replicaof at startup, or empty
-  bool edited_primary_ = false;     // That address is new, and the data does not come from it yet.
-  bool uses_snapshot_ = false;      // The node has found an RDB file at startup.
+  std::string first_path_;                         // of a standalone node's origin file at startup
+  std::string configured_primary_;                 // the address in replicaof at startup, or empty
+  bool edited_primary_ = false;                    // That address is new, and the data does not come from it yet.
+  bool uses_snapshot_ = false;                     // The node has found an RDB file at startup.
+  std::shared_ptr<const bus::LoadedCopy> loaded_;  // set before the bus starts
   FolderId folder_id_;
   CopyKindSwitch kind_switch_{node_, copy_, &folder_id_};
   SyncedOffsets synced_offsets_;

@@ -105,6 +105,8 @@ bool LogRecovery::Advance(const bus::Topology& topology, Step& step) {
 std::vector<Upstream> LogRecovery::PeersIn(const bus::Topology& topology, const Step& step) const {
   const bus::TopologyNode& me = topology.me();
   std::vector<Upstream> peers;
+  // The topology may still list the members whose data this node replaces with a snapshot.
+  if (in_sync_ && !IsInSyncCopy(topology, me)) return peers;
   for (const bus::TopologyNode& node : topology.nodes) {
     const bool peer = failover_ ? &node != &me && node.shard_id() == me.shard_id() : node.primary_index == 0;
     if (!peer || node.primary || (in_sync_ && !IsInSyncCopy(topology, node))) continue;

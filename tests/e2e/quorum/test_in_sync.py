@@ -18,7 +18,7 @@ from support.node_faults import with_disks
 from support.quorum import (PATIENT, QUORUM_TIMEOUT_ONLY, MakeNode, await_in_sync, await_state, await_value,
                             await_writable, cut_replication, field, form, logs)
 from support.replicas import caught_up, linked
-from support.waits import await_that
+from support.waits import await_that, happens_within
 from targets import power
 
 pytestmark = skein_only
@@ -41,6 +41,12 @@ def crash(*nodes: harness.Node) -> None:
 def restart(*nodes: harness.Node) -> None:
     for node in [node.launch() for node in nodes]:
         node.await_start()
+
+
+def copy_folders(*nodes: harness.Node) -> None:
+    for node in nodes:
+        original = node.folder.rename(str(node.folder) + ".original")
+        shutil.copytree(original, node.folder)
 
 
 def lose_last_write(node: harness.Node, shard: int) -> None:
@@ -162,6 +168,38 @@ def test_an_emptied_primary_fetches_from_a_replica_that_is_never_promoted(make_n
 
 
 @pytest.mark.core
+@pytest.mark.parametrize("loss", ["reboot", "aof", "cache"])
+def test_a_primary_continues_from_a_member_that_is_never_promoted(make_node: MakeNode, loss: str) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, **IN_SYNC, min_replicas_to_write=1,
+                               appendonly="no" if loss == "cache" else "yes", cluster_node_timeout=5000)
+    replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    await_that(lambda: "nofailover" in primary.call("CLUSTER", "NODES").decode())
+    write(primary, "last")
+    primary.kill()
+    if loss == "reboot":
+        power.change_boot(primary.folder)
+        lose_last_write(primary, 0)
+    elif loss == "aof":
+        shutil.rmtree(primary.folder / "appendonlydir")
+    expect([primary.start()], b"last", takeovers=0)
+    await_in_sync(primary, replica)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("advice", ["takeover", "forget"])
+def test_the_doctor_ends_the_wait_of_a_cache_for_its_dead_replica(make_node: MakeNode, advice: str) -> None:
+    primary, replica, voter = form(make_node, 1, 1, 1, **IN_SYNC, appendonly="no")
+    gone = replica.node_id()
+    crash(primary, replica)
+    finding, = doctor.await_findings(primary.start(), "no-in-sync-copy", saying="have been forgotten")
+    if advice == "takeover":
+        doctor.apply(finding)
+    for node in (primary, voter) if advice == "forget" else ():
+        await_that(lambda: gone not in node.call("CLUSTER", "NODES").decode() or node.call("CLUSTER", "FORGET", gone))
+    expect([primary], None, takeovers=1)
+
+
+@pytest.mark.core
 @pytest.mark.parametrize("restored", [0, 1], ids=["primary", "replica"])
 def test_a_restored_backup_outranks_an_empty_node(make_node: MakeNode, tmp_path: Path, restored: int) -> None:
     *copies, _ = form(make_node, 1, 1, 1, **IN_SYNC)
@@ -193,9 +231,7 @@ def test_a_copied_cluster_starts_by_itself(make_node: MakeNode, replicas: int) -
     nodes = form(make_node, 1, replicas, **IN_SYNC)
     write(nodes[0], "last")
     crash(*nodes)
-    for node in nodes:
-        original = node.folder.rename(str(node.folder) + ".original")
-        shutil.copytree(original, node.folder)
+    copy_folders(*nodes)
     restart(*nodes)
     expect(nodes, b"last", takeovers=None)  # The file system may not record creation times.
     await_in_sync(*nodes)
@@ -203,19 +239,42 @@ def test_a_copied_cluster_starts_by_itself(make_node: MakeNode, replicas: int) -
 
 
 @pytest.mark.slow
-def test_restored_voters_wait_for_the_node_that_may_know_more(make_node: MakeNode) -> None:
-    nodes = form(make_node, 1, 1, 1, **IN_SYNC)
+@pytest.mark.parametrize("replicas, spares", [(3, 0), (1, 1)], ids=["replica", "voter"])
+def test_a_copied_cluster_does_not_wait_for_a_dead_node_that_cannot_serve(make_node: MakeNode, replicas: int,
+                                                                          spares: int) -> None:
+    *nodes, dead = form(make_node, 1, replicas, spares, **IN_SYNC)
+    gone = dead.node_id()
+    dead.kill()
     write(nodes[0], "last")
+    await_in_sync(*nodes)
+    await_that(lambda: all((gone in field(node, "voter_nodes")) == bool(spares) for node in nodes))
     crash(*nodes)
-    for node in nodes[:2]:
-        state = node.folder / "nodes.conf"
-        shutil.copy(state.rename(node.folder / "original"), state)
-    restart(*nodes[:2])
-    await_that(lambda: "fail" in nodes[0].call("CLUSTER", "NODES").decode())
+    copy_folders(*nodes)
+    restart(*nodes)
+    expect(nodes, b"last", takeovers=None)
+
+
+@pytest.mark.slow
+def test_restored_voters_wait_for_a_replica_that_may_have_been_elected(make_node: MakeNode, tmp_path: Path) -> None:
+    *restored, original = form(make_node, 1, 2, **IN_SYNC)
+    original.kill()
+    write(restored[0], "first")
+    await_in_sync(*restored)
+    backups = [shutil.copy(node.folder / "nodes.conf", tmp_path / ("%d.conf" % node.port)) for node in restored]
+    await_in_sync(*restored, original.start())
+    assert original.call("CLUSTER", "FAILOVER") == b"OK"
+    write(original, "last")
+    crash(*restored, original)
+    for node, backup in zip(restored, backups):
+        shutil.move(backup, node.folder / "nodes.conf")
+    restart(*restored)
+    for node in restored:
+        await_that(lambda: any(":%d@" % original.port in line and "fail" in line
+                               for line in node.call("CLUSTER", "NODES").decode().splitlines()))
+    assert not happens_within(lambda: any(field(node, "voters_abstaining") != "2" for node in restored), 2)
     with pytest.raises(resp.Error, match="CLUSTERDOWN"):
-        nodes[0].call("GET", "b")
-    nodes[2].start()
-    expect(nodes[:2], b"last", takeovers=0)
+        restored[0].call("GET", "b")
+    expect([*restored, original.start()], b"last", takeovers=0)
 
 
 def test_a_copy_changes_its_kind_and_stays_in_sync(make_node: MakeNode) -> None:
