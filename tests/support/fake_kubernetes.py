@@ -31,11 +31,12 @@ class Pod:
 class StatefulSet(contextlib.ExitStack):
     """Its name is kv. Pods have no volumes, and start or stop only during wait()."""
 
-    def __init__(self, make_node: Callable[..., harness.Node], folder: pathlib.Path, commit: str = "replica") -> None:
+    def __init__(self, make_node: Callable[..., harness.Node], folder: pathlib.Path, commit: str = "default") -> None:
         super().__init__()
         self.make_node, self.folder, self.commit = make_node, folder, commit
         self.port, self.http_port = harness.free_port(), harness.free_port()
         self.size, self.primaries, self.checksum, self.revision = 0, 0, "", "first"
+        self.appendonly = "yes"
         self.pods: dict[int, Pod] = {}
         self.events: list[str] = []
         self.secret: dict[str, str] = {}
@@ -44,13 +45,14 @@ class StatefulSet(contextlib.ExitStack):
             (folder / name).write_text("test")
         self.api_port = self.enter_context(object_store.serving(self._answer, object_store.self_signed(folder)))
 
-    def apply(self, primaries: int, *options: str) -> None:
+    def apply(self, primaries: int, *options: str, revision: str = "") -> None:
         """Changes the size, with one replica of each primary, and replaces the controller."""
         if self.controller:
             self.controller.kill()
             self.controller.wait()
         (self.folder / "state").write_text("")
         self.checksum, self.primaries, self.size = uuid.uuid4().hex, primaries, 2 * primaries
+        self.revision = revision or self.revision
         self.controller = self._run("roll", "--watch", self.checksum, "--selector=a", "--domain=nodes.invalid",
                                     "--set=kv=%d" % self.size, "--primaries", primaries, "--replicas=1", "--grace=2",
                                     "--folder", self.folder, *options)
@@ -88,11 +90,12 @@ class StatefulSet(contextlib.ExitStack):
     def _start(self, ordinal: int) -> Pod:
         ip = "127.0.0.%d" % (ordinal + 1)
         node = self.make_node(
-            port=self.port, bind=ip, http_port=self.http_port, cluster_announce_ip=ip, appendonly="yes",
-            protected_mode="no", cluster_announce_hostname="kv-%d.nodes.invalid" % ordinal,
+            port=self.port, bind=ip, http_port=self.http_port, cluster_announce_ip=ip, protected_mode="no",
+            cluster_announce_hostname="kv-%d.nodes.invalid" % ordinal,
             cluster_announce_human_nodename="kv-%d" % ordinal, cluster_primaries=self.primaries, cluster_replicas=1,
             cluster_seeds=["127.0.0.%d:%d" % (number, self.port + 10000) for number in (1, 2)],
-            cluster_auto_balance="yes", cluster_auto_balance_delay=100, write_commit=self.commit)
+            cluster_auto_balance="yes", cluster_auto_balance_delay=100, write_commit=self.commit,
+            appendonly=self.appendonly)
         setattr(node, "client", lambda timeout=30: resp.Client(self.port, host=ip, timeout=timeout))
         return Pod(node.launch(), self.revision)
 

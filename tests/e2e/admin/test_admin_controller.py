@@ -8,17 +8,17 @@ from redis.cluster import RedisCluster
 
 from conftest import skein_only
 from support.admin_tool import Factory
-from support.fake_kubernetes import StatefulSet
+from support.fake_kubernetes import Pod, StatefulSet
 
 pytestmark = [skein_only, pytest.mark.slow]
 KEYS = 100
-in_both_modes = pytest.mark.parametrize("pods", ["replica", "quorum"], indirect=True)
+in_each_mode = pytest.mark.parametrize("pods", ["default", "replica", "quorum"], indirect=True)
 
 
 @pytest.fixture
 def pods(make_node: Factory, tmp_path: pathlib.Path, request: pytest.FixtureRequest) -> Iterator[StatefulSet]:
     """Two shards, of which the second is entirely on the last two pods."""
-    with StatefulSet(make_node, tmp_path, getattr(request, "param", "replica")) as made:
+    with StatefulSet(make_node, tmp_path, getattr(request, "param", "default")) as made:
         made.apply(1)
         made.settle()
         with RedisCluster(host="127.0.0.1", port=made.port) as client:
@@ -36,7 +36,7 @@ def await_all_keys(pods: StatefulSet) -> None:
     pods.wait(lambda: sum(pod.node.call("DBSIZE") for pod in pods.pods.values()) == 2 * KEYS)
 
 
-@in_both_modes
+@in_each_mode
 def test_pods_that_are_deleted_at_once_are_drained_first(pods: StatefulSet) -> None:
     pods.apply(1)
     await_all_keys(pods)
@@ -51,6 +51,45 @@ def test_a_change_reaches_all_pods_but_only_through_its_own_controller(pods: Sta
     await_all_keys(pods)
 
 
+@pytest.mark.parametrize("pods", ["replica"], indirect=True)
+def test_replicas_are_awaited_throughout_the_change_to_the_default_mode(pods: StatefulSet) -> None:
+    def updated() -> bool:
+        """Until all nodes have in-sync, a primary with that mode would acknowledge writes alone."""
+        staying = [pod for pod in pods.pods.values() if pod.ready and not pod.deleted]
+        if any(pod.deleted for pod in pods.pods.values()):
+            assert {mode(pod) for pod in staying} == {b"replica"}
+        return len(staying) == 4 and all(pod.revision == "second" for pod in staying)
+
+    def mode(pod: Pod) -> bytes:
+        return pod.node.call("CONFIG", "GET", "write-commit")[1]
+
+    pods.apply(2, "--in-sync", revision="second")
+    pods.commit = "default"
+    pods.wait(updated)
+    await_all_keys(pods)
+    assert {mode(pod) for pod in pods.pods.values()} == {b"in-sync"}
+    pods.wait(lambda: {pod.node.cluster_info()["cluster_quorum_state"] for pod in pods.pods.values()} == {"on"})
+
+
+@pytest.mark.parametrize("pods", ["replica"], indirect=True)
+def test_a_release_becomes_a_cache_in_the_same_change(pods: StatefulSet) -> None:
+    """Without an AOF, the updated pods cannot return to write-commit replica."""
+    pods.apply(2, "--in-sync", revision="second")
+    pods.commit, pods.appendonly = "default", "no"
+    await_all_keys(pods)
+    pods.wait(lambda: {pod.node.cluster_info()["cluster_quorum_state"] for pod in pods.pods.values()} == {"on"})
+
+
+def test_two_pods_replace_each_other(pods: StatefulSet) -> None:
+    """The primary is the only voter, and its successor comes back as another node."""
+    pods.apply(1)
+    await_all_keys(pods)
+    pods.revision = "second"
+    await_all_keys(pods)
+    with RedisCluster(host="127.0.0.1", port=pods.port) as client:
+        assert client.incr("key:1") == 2
+
+
 def test_scaling_down_by_hand_is_reported_and_undone(pods: StatefulSet) -> None:
     pods.size = 2
     pods.wait(lambda: pods.size == 4)
@@ -59,7 +98,7 @@ def test_scaling_down_by_hand_is_reported_and_undone(pods: StatefulSet) -> None:
     assert "kv was scaled to 2, but the chart's values need 4 pods" in event
 
 
-@in_both_modes
+@in_each_mode
 def test_pods_that_were_added_by_hand_are_forgotten_dead_or_alive(pods: StatefulSet) -> None:
     pods.size = 6
     pods.settle()
