@@ -26,7 +26,7 @@ COMMANDS = {"start": "cd %s; skein-node skein.conf >>node.log 2>&1 & echo $! >pi
 
 
 class Cluster:
-    """Installed nodes in quorum mode. The shell starts them, so that skein-chaos can do the same."""
+    """Installed nodes. The shell starts them, so that skein-chaos can do the same."""
 
     def __init__(self, root: pathlib.Path, sharded: bool) -> None:
         self._root, self._sharded = root, sharded
@@ -35,7 +35,7 @@ class Cluster:
         self.address = "127.0.0.1:%d" % self.nodes[0].port
 
     def start(self) -> None:
-        lines = ["bind 127.0.0.1", "appendonly yes", "write-commit quorum", "cluster-node-timeout 3000",
+        lines = ["bind 127.0.0.1", "cluster-node-timeout 3000",
                  "cluster-seeds " + " ".join("127.0.0.1:%d" % (node.port + ports.BUS_OFFSET) for node in self.nodes)]
         lines += (["cluster-primaries 3", "cluster-replicas 1"] if self._sharded else
                   ["cluster-sharding no", "cluster-primaries 1", "cluster-replicas 2"])

@@ -128,7 +128,7 @@ def test_it_runs_without_rights_on_a_root_that_cannot_be_written(podman: Podman,
     port = ports.reserve()
     name = podman("run", "--detach", *LIMITS, "--read-only", "--read-only-tmpfs=false", "--cap-drop", "all",
                   "--security-opt", "no-new-privileges", *volume, image, "--port", port, "--bind", "127.0.0.1",
-                  "--cluster-enabled", "no", "--appendonly", "yes").strip()
+                  "--cluster-enabled", "no").strip()
     with await_client(port) as client:
         assert client.call("SET", "kept", "in the volume") == b"OK"
         assert client.call("CONFIG", "GET", "dir") == [b"dir", b"/data"]

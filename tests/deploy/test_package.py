@@ -194,7 +194,7 @@ def test_the_service_of_the_archive(system: pathlib.Path, packages: dict[str, pa
     within(system, "dpkg", "--purge", "skein")
     within(system, "mkdir", "/opt/skein", "/etc/skein")
     run("tar", "-C", system / "opt/skein", "--strip-components=1", "-xf", packages["archive"])
-    (system / "etc/skein/skein-main.conf").write_text("cluster-enabled no\nappendonly yes\n")
+    (system / "etc/skein/skein-main.conf").write_text("cluster-enabled no\n")
     (commands,) = re.findall(r"```sh service\n(.*?)```", (system / "opt/skein/README.md").read_text(), re.DOTALL)
     with booted(system) as enter:
         enter("sh", "-ec", commands)
@@ -260,7 +260,7 @@ def test_the_archive_needs_no_library_of_the_system(clean: pathlib.Path, package
         for library in ("libhwy1", "libroaring0", "libutf8proc2", "libstemmer0d"):
             assert (home / "libraries" / library / "copyright").stat().st_size > 0
         start = ["/opt/%s/bin/skein-node" % home.name, "--port", str(port), "--bind", "127.0.0.1", "--dir", "/srv",
-                 "--cluster-enabled", "no", "--appendonly", "yes"]
+                 "--cluster-enabled", "no"]
         node = subprocess.Popen(["chroot", str(root), *start], env=IN_ROOT, stdin=subprocess.DEVNULL)
         try:
             def answers() -> bool:
