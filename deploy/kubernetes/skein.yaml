@@ -68,9 +68,12 @@ data:
     cluster-auto-balance yes
     cluster-auto-balance-delay 5000
     cluster-preferred-endpoint-type ip
+    include /etc/skein/config/chart-0.5.0.con[f]
+    maxmemory 805306368
+  chart-0.5.0.conf: |
+    # Only for pods of chart 0.5.0 that restart during an upgrade. Later pods have this volume at another path.
     write-commit replica
     appendonly yes
-    maxmemory 805306368
 ---
 # Kubernetes refuses a change of these values, also where the chart cannot look at the installed release. Argo CD applies
 # this object first, and then stops.
@@ -168,7 +171,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/config: 148ff73d6911ff0262f3868406def8659b3a2583d1799bdbe099b05d87fda002
+        checksum/config: e0fdb8085d99c0ce3ed1f3196e30dfd31eeaaff45fefe3aeebbbeae66986d9d2
       labels:
         app.kubernetes.io/instance: skein
         app.kubernetes.io/name: skein
@@ -186,13 +189,13 @@ spec:
       automountServiceAccountToken: false
       containers:
       - args:
-        - /etc/skein/config/skein.conf
+        - /etc/skein/node/skein.conf
         - --cluster-announce-ip=$(POD_IP)
         - --cluster-announce-hostname=$(POD_NAME).skein-nodes.$(POD_NAMESPACE).svc.cluster.local
         - --cluster-announce-human-nodename=$(POD_NAME)
         - --cluster-announce-machine=$(NODE_NAME)
         - --proxy-port=6380
-        - --cluster-shared-state=no
+        - --cluster-local-state=user/skein-reload
         - --aclfile=/run/skein/users.acl
         - --include=/run/skein/auth.conf
         command:
@@ -268,7 +271,7 @@ spec:
         volumeMounts:
         - mountPath: /data
           name: data
-        - mountPath: /etc/skein/config
+        - mountPath: /etc/skein/node
           name: config
           readOnly: true
         - mountPath: /etc/skein/secret

@@ -189,8 +189,9 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $labels.instance }} has set aside {{ $value | humanize }} records that its new primary does not have'
-      description: They may have been acknowledged before a failover, and are kept in its data folder. With write-commit quorum,
-        check the timeline for a takeover, or for a primary that was elected after a restart.
+      description: They may have been acknowledged before a failover, and are kept in its data folder. CLUSTER TIMELINE shows
+        the failover. With write-commit in-sync or quorum, look for a takeover, or for a primary that was elected after a
+        restart.
   - alert: SkeinClientsRefused
     expr: increase(redis_rejected_connections_total{job="skein"}[5m]) > 0
     for: 5m
@@ -205,7 +206,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: write-commit quorum is only partly in force in skein
+      summary: The commit mode of skein is only partly in force
       description: A failover can lose acknowledged writes. CLUSTER DOCTOR says what the switch waits for.
   - alert: SkeinShardStopped
     expr: skein_quorum_stopped{job="skein"} == 1
@@ -228,5 +229,6 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: CLUSTER FAILOVER TAKEOVER was used in the shard of {{ $labels.instance }}
-      description: Acknowledged writes may be lost. CLUSTER EVENTS on the new primary shows when it happened.
+      summary: The shard of {{ $labels.instance }} has continued without an intact in-sync copy
+      description: Acknowledged writes may be lost. Either CLUSTER FAILOVER TAKEOVER was used, or the shard started again
+        after all its copies had lost power or their data. CLUSTER EVENTS on the new primary shows when it happened.

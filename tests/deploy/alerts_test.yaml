@@ -165,6 +165,16 @@ tests:
           - {labels: '{alertname="SkeinArchiveBehind"}', value: 1}
           - {labels: '{alertname="SkeinStandbyBehind"}', value: 1}
           - {labels: '{alertname="SkeinDiskSpaceLow"}', value: 1}
+  - name: a cluster of two pods has a single voter
+    interval: 30s
+    input_series:
+      - {series: 'redis_instance_info{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",role="master"}', values: '1x40'}
+      - {series: 'skein_quorum_voters{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
+      - {series: 'skein_quorum_voters_reachable{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
+    promql_expr_test:
+      - expr: ALERTS{alertname=~"SkeinVoter.*"}
+        eval_time: 15m
+        exp_samples: []
   - name: only another alias of the chart answers
     interval: 30s
     input_series:

@@ -44,6 +44,9 @@ SETS: dict[str, tuple[str, ...]] = {
     "node ports": ("external.enabled=true", "zones={1,2}"),
     "load balancers": ("external.enabled=true", "external.type=LoadBalancer", "primaries=1", "zones={a,b}",
                        "external.addresses={192.0.2.1,192.0.2.2}"),
+    "one pod": ("primaries=1", "replicasPerPrimary=0"),
+    "in sync": ("writeCommit=in-sync", "quorumTimeout=1000"),
+    "asynchronous": ("writeCommit=memory", "sharedState=false"),
     "quorum": ("writeCommit=quorum",),
     "quorum in memory": ("writeCommit=quorum-memory", "sharding=false", "witness.enabled=true"),
     "cache": ("writeCommit=quorum-memory", "persistence.enabled=false"),
@@ -69,7 +72,6 @@ def test_shared_state_brings_the_reloader_and_keeps_its_user_local(render: Rende
     containers = {one["name"]: one for one in of(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"]}
     assert {"--cluster-shared-state=yes", "--cluster-local-state=user/skein-reload"} <= set(containers["skein"]["args"])
     assert "reload" in containers and "--shared-state" in json.dumps(of(objects, "CronJob"))
-    assert re.findall(r"[\w-]*shared-state[\w=]*", json.dumps(render())) == ["--cluster-shared-state=no"]
 
 
 def test_backups_can_use_a_role(render: Render) -> None:
@@ -118,8 +120,8 @@ def test_pods_are_confined(render: Render, name: str) -> None:
 @pytest.mark.parametrize("values, said", [
     (["primaries=0"], "'/primaries': minimum: got 0, want 1"),
     (["primaires=5"], "additional properties 'primaires' not allowed"),
-    (["replicasPerPrimary=0"], "writeCommit: replica needs a replica"),
-    (["writeCommit=majority"], "must be one of 'memory', 'disk', 'replica', 'quorum'"),
+    (["writeCommit=replica", "replicasPerPrimary=0"], "writeCommit: replica needs a replica"),
+    (["writeCommit=majority"], "must be one of '', 'in-sync', 'memory', 'disk', 'replica', 'quorum'"),
     (["writeCommit=quorum", "persistence.enabled=false"], "quorum needs persistence.enabled=true: without volumes"),
     (["writeCommit=quorum", "config.appendonly=false"], "quorum needs the append-only file"),
     (["writeCommit=quorum-memory", "replicasPerPrimary=0"], "quorum-memory needs a replica for each primary"),
@@ -246,12 +248,6 @@ def test_pods_restart_for_their_configuration_and_not_for_a_secret(render: Rende
     assert template("config.maxclients=5") != template("config.maxclients=6")
 
 
-def test_quorum_is_one_value(render: Render) -> None:
-    assert configuration(render("writeCommit=quorum", "config.appendonly=yes")) == configuration(
-        render("config.appendonly=yes")).replace("write-commit replica\n", "write-commit quorum\n")
-    assert "write-commit quorum\nappendonly yes\n" in configuration(render("writeCommit=quorum"))
-
-
 @pytest.mark.parametrize("values, aof, starts_empty", [
     ([], "yes", False), (["persistence.enabled=false"], "no", True),
     (["persistence.enabled=false", "sharding=false"], "no", True),
@@ -330,7 +326,7 @@ def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, tm
         return re.sub(r"/etc/skein|/run/skein|(?<=dir )/data", str(tmp_path), text)
 
     for folder, files in (("secret", of(objects, "Secret")[0]["stringData"]), ("tls", {}),
-                          ("config", of(objects, "ConfigMap")[0]["data"])):
+                          ("node", of(objects, "ConfigMap")[0]["data"])):
         (tmp_path / folder).mkdir()
         for file, content in files.items():
             (tmp_path / folder / file).write_text(in_pod(content))

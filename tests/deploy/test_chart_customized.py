@@ -18,7 +18,7 @@ from test_runner import releases
 
 KEYS = 200
 ANY_USER = ["podSecurityContext.%s=1000680000" % name for name in ("runAsUser", "runAsGroup", "fsGroup")]
-ONE_POD = ["primaries=1", "replicasPerPrimary=0", "writeCommit=disk"]
+ONE_POD = ["primaries=1", "replicasPerPrimary=0"]
 
 
 def restart(release: Release, name: str) -> set[str]:

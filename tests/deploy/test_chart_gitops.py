@@ -32,7 +32,7 @@ def test_install_change_rotate_grow_and_shrink(namespace: Namespace) -> None:
                 {name: one["spec"] for name, one in owners.items()})
 
     release = AppliedRelease(namespace)
-    release.apply(zones=namespace.cluster.zones(), primaries=2, writeCommit="quorum", reload={"seconds": 1})
+    release.apply(zones=namespace.cluster.zones(), primaries=2, reload={"seconds": 1})
     release.fill(KEYS)
     installed = state()
     release.apply()

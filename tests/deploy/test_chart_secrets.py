@@ -37,7 +37,7 @@ def assert_no_failed_login(release: Release, report: Report) -> None:
 
 
 def test_rotation_of_the_generated_password(release: Release) -> None:
-    release.install("primaries=1", "replicasPerPrimary=2", "writeCommit=quorum", "reload.seconds=1")
+    release.install("primaries=1", "replicasPerPrimary=2", "reload.seconds=1")
     old = release.access.password
     with release.writing("first step of a rotation", reconnect=True) as report:
         release.upgrade("auth.password=second")
@@ -57,8 +57,7 @@ def test_rotation_of_the_generated_password(release: Release) -> None:
 
 def test_shared_users_outlive_the_pods_and_a_rotation(release: Release) -> None:
     store_passwords(release, "first")
-    release.install("primaries=1", "replicasPerPrimary=2", "sharedState=true", "auth.existingSecret=own",
-                    "reload.seconds=1")
+    release.install("primaries=1", "replicasPerPrimary=2", "auth.existingSecret=own", "reload.seconds=1")
     pods = release.pods()
     assert release.call("ACL", "SETUSER", "app", "on", ">one", "+@all") == "OK"
     for name, pod in pods.items():
@@ -74,6 +73,15 @@ def test_shared_users_outlive_the_pods_and_a_rotation(release: Release) -> None:
     (_, (replica, _)), = release.shards().items()
     release.delete_pods(replica, volumes=True)
     release.settle()
+    await_login(release, "one", user="app")
+
+
+@pytest.mark.parametrize("volumes", ["true", "false"])
+def test_users_that_come_with_new_pods_take_effect(release: Release, volumes: str) -> None:
+    """No running pod has this Secret, so no container `reload` sees a change."""
+    release.install("primaries=1", "persistence.enabled=" + volumes, "reload.seconds=1")
+    store(release, "users", {"users.acl": "user app on >one +ping"})
+    release.upgrade("auth.usersSecret=users")
     await_login(release, "one", user="app")
 
 

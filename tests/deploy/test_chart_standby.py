@@ -11,7 +11,7 @@ from kubernetes.namespace import Namespace
 from kubernetes.release import Release
 from release_tasks import use_certificate
 
-BOTH = ("replicasPerPrimary=0", "writeCommit=disk", "sharedState=true", "standby.enabled=true", "tls.enabled=true",
+BOTH = ("replicasPerPrimary=0", "sharedState=true", "standby.enabled=true", "tls.enabled=true",
         "tls.secretName=kv-tls")
 
 

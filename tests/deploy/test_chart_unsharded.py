@@ -59,7 +59,7 @@ def partitioned(cluster: LocalCluster, release: Release, pod: str) -> Iterator[N
 class TestTwoCopiesAndAWitness:
     @pytest.fixture(scope="class")
     def release(self, shared_release: Release) -> Release:
-        shared_release.install("sharding=false", "witness.enabled=true", "writeCommit=quorum")
+        shared_release.install("sharding=false", "witness.enabled=true")
         return shared_release
 
     @pytest.mark.parametrize("fault", [planned, dead, paused, partitioned])

@@ -49,7 +49,7 @@ def set_image(release: Release, pod: str, image: str) -> None:
 class TestOneRelease:
     @pytest.fixture(scope="class")
     def release(self, shared_release: Release) -> Release:
-        shared_release.install("primaries=2", "writeCommit=quorum")
+        shared_release.install("primaries=2")
         shared_release.fill(KEYS)
         return shared_release
 
@@ -59,7 +59,7 @@ class TestOneRelease:
         ("persistence.size=16Gi,primaries=1", "--cascade=orphan"),
         ("persistence.size=1Gi", "cannot shrink"),
         ("persistence.storageClass=other", "a StatefulSet cannot change them"),
-        ("persistence.enabled=false,writeCommit=disk", "this release was installed with true"),
+        ("persistence.enabled=false", "this release was installed with true"),
         ("primaries=5,autoBalance=false", "installed with '2', not '5'"),
         ("primaries=5,replicasPerPrimary=0", "only new pods become new primaries"),
         ("zones={a,b}", "installed with '', not 'a b'"),
@@ -131,7 +131,7 @@ class TestOneRelease:
         release.uninstall()
         with pytest.raises(Failed, match="hold a cluster with primaries=2, replicasPerPrimary=1"):
             release.install("primaries=1")
-        release.install("primaries=2", "writeCommit=quorum")
+        release.install("primaries=2")
         assert release.access.password == password
         assert release.readable(KEYS) == KEYS
 
@@ -144,7 +144,7 @@ class TestOneRelease:
 
 def test_one_upgrade_restarts_all_zones_one_pod_at_a_time(release: Release) -> None:
     zones = release.namespace.cluster.zones()
-    release.install("zones={%s}" % ",".join(zones), "primaries=2", "writeCommit=quorum")
+    release.install("zones={%s}" % ",".join(zones), "primaries=2")
     before = release.incarnations()
     most_down = 0
     with release.writing("all zones in one upgrade"), concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -170,7 +170,7 @@ def test_one_upgrade_restarts_all_zones_one_pod_at_a_time(release: Release) -> N
 
 
 def test_pods_restart_in_batches(release: Release) -> None:
-    release.install("primaries=4", "writeCommit=quorum", "rollout.batchSize=0")
+    release.install("primaries=4", "rollout.batchSize=0")
     before = release.incarnations()
     with release.writing("batches"), concurrent.futures.ThreadPoolExecutor(1) as pool:
         # A revision that cannot start costs one pod, and the next upgrade takes over.

@@ -203,7 +203,7 @@ def test_a_scraper_can_verify_the_certificate(helm: Helm) -> None:
 
 @pytest.mark.parametrize("values, options", [
     ("rollout.batchSize=null", ["--batch-size=1"]), ("rollout.batchSize=0,image.tag=0.5.0", ["--batch-size=0"]),
-    ("rollout.batchSize=0,primaries=2000,replicasPerPrimary=0,writeCommit=disk", ["--batch-size=0"])])
+    ("rollout.batchSize=0,primaries=2000,replicasPerPrimary=0", ["--batch-size=0"])])
 def test_the_batch_size_reaches_the_controller(helm: Helm, values: str, options: list[str]) -> None:
     containers = [pod["spec"]["containers"][0] for pod in pods_of(rendered(helm, values)).values()]
     (container,) = (one for one in containers if "roll" in one.get("args", ()))

@@ -90,7 +90,7 @@ def test_a_rolling_update_loses_nothing_with_quorum_in_memory(release: Release, 
 
 
 def test_a_node_that_is_replaced_with_its_volume_is_forgotten(release: Release) -> None:
-    release.install("writeCommit=quorum")
+    release.install()
     with release.writing("a primary replaced with its volume"):
         release.delete_pods(first_shard(release)[0], volumes=True)
         release.settle()
@@ -104,7 +104,7 @@ def test_a_lost_shard_is_replaced(release: Release, volumes: bool) -> None:
         return sum(float(value) for pod in survivors
                    for value in re.findall(r"^%s(?:\{.*\})? (\S+)" % metric, release.metrics(pod), re.MULTILINE))
 
-    release.install("writeCommit=quorum" if volumes else "persistence.enabled=false")
+    release.install("persistence.enabled=" + str(volumes).lower())
     release.fill(KEYS)
     shard = first_shard(release)
     survivors = sorted(set(release.pods()) - set(shard))

@@ -29,10 +29,11 @@ class Faults:
     """Each test leaves the release settled."""
 
     commit: str
+    values: tuple[str, ...] = ()
 
     @pytest.fixture(scope="class")
     def release(self, shared_release: Release) -> Release:
-        shared_release.install("writeCommit=" + self.commit, "--set-literal=auth.password=" + PASSWORD)
+        shared_release.install(*self.values, "--set-literal=auth.password=" + PASSWORD)
         return shared_release
 
     def test_a_killed_process(self, local_cluster: LocalCluster, release: Release) -> None:
@@ -53,8 +54,8 @@ class Faults:
 
         before = addresses()
         release.fill(300)
-        # Only quorum waits for the disk.
-        with release.writing(self.commit + ": all pods lost at once", may_lose=self.commit != "quorum"):
+        # With replica, an outdated copy can be elected.
+        with release.writing(self.commit + ": all pods lost at once", may_lose=self.commit == "replica"):
             lose(local_cluster, release, *release.pods())
         assert not addresses() & before and release.readable(300) == 300
 
@@ -67,8 +68,16 @@ class Faults:
             assert release.ask(pod, "CONFIG", "GET", "maxclients") == ["maxclients", "5000"]
 
 
-class TestQuorum(Faults):
-    commit = "quorum"
+class TestDefaults(Faults):
+    commit = "in-sync"
+
+    def test_nodes_have_the_safe_settings(self, release: Release) -> None:
+        assert release.call("ACL", "SETUSER", "app", "on", ">word", "+ping") == "OK"
+        for pod in release.pods():
+            assert [release.ask(pod, "CONFIG", "GET", name)[1] for name in ("write-commit", "appendonly")] == [
+                "in-sync", "yes"]
+            assert release.ask(pod, "ACL", "GETUSER", "app")
+            assert release.info(pod, "CLUSTER", "SHARED-STATE", "STATUS")["state"] == "active"
 
     def test_nodes_export_the_metrics_of_the_dashboard_and_alerts(self, release: Release,
                                                                   render: Callable[..., Any]) -> None:
@@ -79,10 +88,6 @@ class TestQuorum(Faults):
             "skein_backup_age_seconds", "skein_archive_lag_seconds", "skein_standby_lag_seconds",
             "skein_doctor_findings", "skein_tls_certificate_expiry_timestamp_seconds"}, "only these are conditional"
 
-
-class TestReplica(Faults):
-    commit = "replica"
-
     def test_nodes_announce_the_names_of_their_pods(self, release: Release) -> None:
         assert release.access.password == PASSWORD
         names = re.findall(r"@16379,([^, ]+)", release.call("CLUSTER", "NODES"))
@@ -91,6 +96,16 @@ class TestReplica(Faults):
 
     def test_helm_test(self, release: Release) -> None:
         assert re.search(r"Phase: +Succeeded", release.namespace.helm("test", release.name))
+
+
+class TestQuorum(Faults):
+    commit = "quorum"
+    values = ("writeCommit=quorum",)
+
+
+class TestReplica(Faults):
+    commit = "replica"
+    values = ("writeCommit=replica",)
 
 
 def test_a_pod_lost_with_its_disk(local_cluster: LocalCluster, release: Release) -> None:

@@ -33,7 +33,7 @@ def resize(release: Release, primaries: int, replicas: int = 1) -> None:
 
 
 def test_from_three_primaries_to_six_and_back_and_over_the_old_volumes(release: Release) -> None:
-    release.install("writeCommit=quorum")
+    release.install()
     release.fill(KEYS)
     first = release.incarnations()
     for primaries in (6, 3, 4):
@@ -58,14 +58,14 @@ def test_shards_that_lose_some_of_their_pods(local_cluster: LocalCluster, releas
 
 def test_other_numbers_of_replicas_with_tls(release: Release, tmp_path: pathlib.Path) -> None:
     use_certificate(release, tmp_path, 1)
-    release.install("tls.enabled=true", "tls.secretName=kv-tls", "reload.enabled=false", "writeCommit=disk")
+    release.install("tls.enabled=true", "tls.secretName=kv-tls", "reload.enabled=false")
     release.fill(KEYS)
     resize(release, 2, 2)
     resize(release, 2, 0)
 
 
 def test_a_scale_down_names_the_pods_with_lost_keys(local_cluster: LocalCluster, release: Release) -> None:
-    release.install("primaries=4", "replicasPerPrimary=0", "writeCommit=disk")
+    release.install("primaries=4", "replicasPerPrimary=0")
     for pid in local_cluster.pids(release.pods().values()):
         local_cluster.run("touch", "/proc/%s/root/data/lost-keys-1.rdb" % pid)
     with ThreadPoolExecutor(1) as pool:

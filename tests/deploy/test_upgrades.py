@@ -21,7 +21,7 @@ class TestZones:
     @pytest.fixture(scope="class")
     def release(self, shared_release: Release) -> Release:
         zones = shared_release.namespace.cluster.zones()
-        shared_release.install("zones={%s}" % ",".join(zones), "writeCommit=quorum")
+        shared_release.install("zones={%s}" % ",".join(zones))
         return shared_release
 
     def test_replicas_are_in_other_zones_than_their_primaries(self, release: Release) -> None:
@@ -49,20 +49,60 @@ class TestZones:
             wait_for("the failover", lambda: [zones[pod] != "a" for pod in release.shards()] == 3 * [True])
 
 
-def test_from_the_chart_and_image_of_the_last_release(local_cluster: LocalCluster, release: Release,
-                                                      tmp_path: pathlib.Path) -> None:
+def settings(release: Release, name: str) -> set[str]:
+    return {release.ask(pod, "CONFIG", "GET", name)[1] for pod in release.pods()}
+
+
+def images(release: Release) -> set[str]:
+    return {pod["spec"]["containers"][0]["image"] for pod in release.pods().values()}
+
+
+def test_from_the_last_release_and_back(local_cluster: LocalCluster, release: Release, tmp_path: pathlib.Path) -> None:
     release.chart = released_chart(tmp_path, releases.LATEST)
-    programs = {"skein-node": releases.build(releases.LATEST),
-                "skein-admin": releases.build(releases.LATEST, "//ops/admin:skein-admin")}
-    release.install(*image_values(local_cluster.load_image(programs)))
+    old_image = local_cluster.load_image({"skein-node": releases.build(releases.LATEST),
+                                          "skein-admin": releases.build(releases.LATEST, "//ops/admin:skein-admin")})
+    release.install(*image_values(old_image), "zones={%s}" % ",".join(local_cluster.zones()), "primaries=2")
     release.fill(KEYS)
     nodes = {node.pod: node.id for node in release.nodes()}
     release.chart = CHART
-    with release.writing("upgrade from the last release"):
-        release.upgrade(*image_values(local_cluster.image))
-    assert {pod["spec"]["containers"][0]["image"] for pod in release.pods().values()} == {local_cluster.image}
-    with release.writing("then to quorum"):
-        release.upgrade("writeCommit=quorum")
+    with release.writing("upgrade of one zone, and a crash in another"):
+        release.upgrade(*image_values(local_cluster.image), "updateZone=a", wait=False)
+        assert images(release) == {old_image, local_cluster.image}
+        before = release.incarnations()
+        local_cluster.run("kill", "-KILL", *local_cluster.pids([release.pods()["kv-skein-b-0"]]))
+        release.await_successors({"kv-skein-b-0": before["kv-skein-b-0"]})
+        assert wait_for("the restarted node", lambda: settings(release, "write-commit")) == {"replica"}
+        assert settings(release, "appendonly") == {"yes"}
+    with release.writing("upgrade of the other zones"):
+        release.upgrade("updateZone=")
+    assert images(release) == {local_cluster.image} and settings(release, "write-commit") == {"in-sync"}
+    assert settings(release, "cluster-shared-state") == {"no"}
+    with release.writing("rollback"):
+        release.upgrade("writeCommit=replica")
+        release.namespace.helm("rollback", release.name, 1, "--timeout=10m")
+        release.settle()
+    assert images(release) == {old_image}
+    assert {release.info(pod, "CLUSTER", "INFO").get("cluster_quorum_state", "off") for pod in nodes} == {"off"}
     assert release.stored_password() == release.access.password
     assert {node.pod: node.id for node in release.nodes()} == nodes
     assert release.readable(KEYS) == KEYS
+
+
+def test_from_replica_to_the_default_mode_without_the_controller_and_back(release: Release) -> None:
+    """By the steps of the changelog."""
+    def states() -> set[str]:
+        return {release.info(pod, "CLUSTER", "INFO").get("cluster_quorum_state", "off") for pod in release.pods()}
+
+    release.install("primaries=2", "writeCommit=replica", "rollout.guarded=false")
+    with release.writing("from replica to in-sync"):
+        release.namespace.kubectl("exec", "kv-skein-0", "--container=skein", "--", "env",
+                                  "REDISCLI_AUTH=" + release.access.password, "skein-admin", "config",
+                                  "127.0.0.1:6379", "set", "write-commit", "in-sync")
+        wait_for("the switch", lambda: states() == {"on"})
+        release.upgrade("writeCommit=")
+    assert settings(release, "write-commit") == {"in-sync"}
+    with release.writing("rollback to replica"):
+        release.namespace.helm("rollback", release.name, 1, "--timeout=10m")
+        release.settle()
+    assert settings(release, "write-commit") == {"replica"}
+    wait_for("the switch", lambda: states() == {"off"})

@@ -50,15 +50,12 @@ rollout:
 updateZone: ""
 
 # ---- The data
-# What a reply to a write waits for: memory (applied on the primary), disk (durable there too), replica (every replica
-# that is in step has it). With replica, a primary continues alone while its replica restarts or after it has been away
-# for the node timeout, and a failover can lose those writes. With quorum (every in-sync copy has it on disk), no
-# failover can; it needs persistence. With quorum-memory (every in-sync copy has applied it), no write is lost while
-# one of those copies keeps running; it works without persistence. README.md compares them.
-writeCommit: replica
+# "": a write is acknowledged when the primary and its in-sync replicas have it, so that no failover loses it (in-sync).
+# memory: it is acknowledged at once. The presets disk, replica, quorum and quorum-memory also work (README.md).
+writeCommit: ""
 persistence:
   enabled: true        # false: files live as long as the pod, and what comes in its place gets the data from the others
-  size: 8Gi            # of each pod; a log that is being rewritten needs room beside the old one
+  size: 8Gi            # of each pod; the AOF and the snapshot are each rewritten beside the old file
   storageClass: ""     # "": global.storageClass, or else the cluster's default; "-": none
   ignoreGlobalStorageClass: false   # for a release from before 0.5.0 that is rendered without access to the cluster
   accessModes: [ReadWriteOnce]
@@ -131,16 +128,15 @@ image:
   digest: ""           # sha256:...
   pullPolicy: IfNotPresent
 imagePullSecrets: []   # names of Secrets, for all images; global.imagePullSecrets adds to them
-# Milliseconds of silence after which a node is suspected: when a machine dies, writes to its slots pause a little
-# longer.
+# Milliseconds of silence after which a node is suspected. With writeCommit: memory, disk or replica, a failover takes
+# a little longer than this.
 nodeTimeout: 5000
-# With writeCommit: quorum or quorum-memory, the milliseconds of silence after which a primary or replica is replaced:
-# at least 100, or 0 for nodeTimeout.
-# null: 400, or nodeTimeout if that is raised above 5000.
+# In the other modes, the milliseconds of silence after which a primary or replica is replaced: at least 100, or 0 for
+# nodeTimeout. null: 400, but with quorum and quorum-memory nodeTimeout if that is raised above 5000.
 quorumTimeout: null
-# Users, function libraries and `skein-admin config set` belong to the whole cluster (cluster-shared-state). Needs the
-# container `reload`, which passes changes of the Secrets on.
-sharedState: false
+# Whether users, function libraries and `skein-admin config set` belong to the whole cluster: true, false, or null.
+# null: a new cluster with volumes shares them, and an existing one stays as it is. true needs the container `reload`.
+sharedState: null
 # Further directives, as in a configuration file; `skein-node --help` lists them. A list gives a line for each
 # element:
 #   maxmemory-policy: allkeys-lru

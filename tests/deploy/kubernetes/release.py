@@ -175,7 +175,7 @@ class Release:
         for pod in pods:
             info = self.info(pod, "CLUSTER", "INFO") | self.info(pod, "INFO", "replication")
             assert info["cluster_state"] == "ok" and info.get("master_link_status", "up") == "up", (pod, info)
-            if values["writeCommit"].startswith("quorum") and info.get("cluster_witness") != "yes":
+            if values["writeCommit"] not in ("memory", "disk", "replica") and info.get("cluster_witness") != "yes":
                 assert info["cluster_quorum_state"] == "on", (pod, info)
                 assert int(info["cluster_quorum_in_sync"]) == 1 + replicas, (pod, info)
                 assert not witnesses or int(info["cluster_quorum_voters"]) >= 3, (pod, info)

@@ -187,8 +187,8 @@
   annotations:
     summary: "{{ $labels.pod }} has set aside {{ $value | humanize }} records that its new primary does not have"
     description: >-
-      They may have been acknowledged before a failover, and are kept in its data folder. With write-commit quorum, check the
-      timeline for a takeover, or for a primary that was elected after a restart.
+      They may have been acknowledged before a failover, and are kept in its data folder. CLUSTER TIMELINE shows the failover.
+      With write-commit in-sync or quorum, look for a takeover, or for a primary that was elected after a restart.
 - alert: SkeinClientsRefused
   expr: increase(redis_rejected_connections_total{SERIES}[5m]) > 0
   for: 5m
@@ -196,13 +196,13 @@
   annotations:
     summary: "{{ $labels.pod }} refuses connections"
     description: maxclients or the limit on open files is reached. Look for clients that do not close their connections.
-# The rest apply to write-commit quorum.
+# The rest apply to write-commit in-sync, which is the default, and to the other quorum modes.
 - alert: SkeinQuorumNotInForce
   expr: count(skein_quorum_state{SERIES,state=~"starting|stopping"} == 1) > 0
   for: 10m
   labels: {severity: warning}
   annotations:
-    summary: write-commit quorum is only partly in force in NAME
+    summary: The commit mode of NAME is only partly in force
     description: A failover can lose acknowledged writes. CLUSTER DOCTOR says what the switch waits for.
 - alert: SkeinShardStopped
   expr: skein_quorum_stopped{SERIES} == 1
@@ -228,8 +228,9 @@
     summary: "Replicas of {{ $labels.pod }} delay its writes"
     description: CLUSTER DOCTOR names them. Check their disks, their network and the commands that they run.
 - alert: SkeinVoterMajorityAtRisk
+  # A cluster of one or two nodes has a single voter by design. The doctor reports that as too-few-voters.
   expr: >-
-    (2 * (skein_quorum_voters_reachable{SERIES} - 1) <= skein_quorum_voters{SERIES})
+    (2 * (skein_quorum_voters_reachable{SERIES} - 1) <= (skein_quorum_voters{SERIES} > 1))
     and on (pod) (redis_instance_info{SERIES,role="master",pod!="NAME-witness-0"} == 1)
   for: 5m
   labels: {severity: warning}
@@ -240,5 +241,7 @@
   expr: delta(skein_quorum_takeovers{SERIES}[15m]) > 0
   labels: {severity: critical}
   annotations:
-    summary: "CLUSTER FAILOVER TAKEOVER was used in the shard of {{ $labels.pod }}"
-    description: Acknowledged writes may be lost. CLUSTER EVENTS on the new primary shows when it happened.
+    summary: "The shard of {{ $labels.pod }} has continued without an intact in-sync copy"
+    description: >-
+      Acknowledged writes may be lost. Either CLUSTER FAILOVER TAKEOVER was used, or the shard started again after all its copies
+      had lost power or their data. CLUSTER EVENTS on the new primary shows when it happened.

@@ -109,10 +109,10 @@
 - title: Errors by their first word, a second
   unit: ops
   queries: [["sum by (err) (rate(redis_errors_total{SERIES}[$__rate_interval]))", "{{err}}"]]
-- title: Nodes by state of write-commit quorum
+- title: Nodes by state of the quorum mode
   unit: none
   queries: [["sum by (state) (skein_quorum_state{SERIES})", "{{state}}"]]
-- title: In-sync copies and stopped primaries (write-commit quorum)
+- title: In-sync copies and stopped primaries
   unit: none
   queries:
     - - >-

@@ -29,11 +29,11 @@
 {{- end }}
 {{- end }}
 {{- if and (eq $values.writeCommit "replica") (eq 0 (int $values.replicasPerPrimary)) }}
-{{- fail "\n\nwriteCommit: replica needs a replica for each primary: set writeCommit=disk, or replicasPerPrimary to 1 at least" }}
+{{- fail "\n\nwriteCommit: replica needs a replica for each primary: remove writeCommit, or set replicasPerPrimary to 1 at least" }}
 {{- end }}
 {{- if eq $values.writeCommit "quorum" }}
 {{- if not $values.persistence.enabled }}
-{{- fail "\n\nwriteCommit: quorum needs persistence.enabled=true: without volumes, a deleted pod loses the writes and votes that it has synced, and a shard stops for good if that was its last in-sync copy. For a cache, set writeCommit=quorum-memory" }}
+{{- fail "\n\nwriteCommit: quorum needs persistence.enabled=true: without volumes, a deleted pod loses the writes and votes that it has synced, and a shard stops for good if that was its last in-sync copy. For a cache, remove writeCommit" }}
 {{- end }}
 {{- if ne (include "skein.word" (dig "appendonly" "yes" $values.config) | lower) "yes" }}
 {{- fail "\n\nwriteCommit: quorum needs the append-only file, to which it syncs every write: remove appendonly from config" }}

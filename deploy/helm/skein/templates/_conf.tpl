@@ -39,8 +39,18 @@ cluster-auto-balance yes
 cluster-auto-balance-delay 5000
 {{- end }}
 cluster-preferred-endpoint-type {{ .Values.endpointType | default (and .Values.tls.enabled (not .Values.external.enabled) | ternary "hostname" "ip") }}
-write-commit {{ .Values.writeCommit }}
-appendonly {{ and (eq .Values.writeCommit "quorum-memory") (not .Values.persistence.enabled) | ternary "no" "yes" }}
+{{- with .Values.writeCommit }}
+write-commit {{ . }}
+{{- else }}
+{{- /* Only pods of chart 0.5.0 have this path. They read the current ConfigMap if they restart before their update. */}}
+include /etc/skein/config/chart-0.5.0.con[f]
+{{- end }}
+{{- if and (eq .Values.writeCommit "quorum-memory") (not .Values.persistence.enabled) }}
+appendonly no
+{{- else if or (not (include "skein.inSync" .)) (and .Values.persistence.enabled (hasKey .Values.config "save")) }}
+{{- /* A release with volumes is no cache, although save "" alone would make it one. */}}
+appendonly yes
+{{- end }}
 {{- with (.Values.resources.limits).memory }}
 maxmemory {{ mulf (include "skein.bytes" (list "resources.limits.memory" .) | float64) (divf $.Values.maxmemoryPercent 100) | floor | int64 }}
 {{- end }}

@@ -1,11 +1,12 @@
 {{/*
 Every template begins with this. It turns numeric zone names into strings, and adds the values that
 `helm upgrade --reuse-values` lacks when the release was installed with an earlier chart. Without sharding, it also
-replaces the default size.
+replaces the default size. An image of 0.5.0 has no safe defaults, and keeps the commit mode of its own chart.
 */}}
 {{- define "skein.normalize" -}}
 {{- $_ := set .Values "zones" (toStrings (.Values.zones | default list)) }}
 {{- $_ = set .Values "updateZone" (toString .Values.updateZone) }}
+{{- $_ = set .Values "writeCommit" (.Values.writeCommit | default (regexMatch "^v?0[.]5[.]" (toString .Values.image.tag) | ternary "replica" "")) }}
 {{- range $name, $default := dict "rollout" (dict "guarded" true) "jobs" (dict "resources" .Values.reload.resources)
       "backup" dict "restore" dict "external" dict "sharding" true "sentinel" dict "witness" dict "proxy" dict
       "follower" dict "standby" dict "https" dict "readService" dict "serviceAccount" dict "drainSeconds" 3600
@@ -53,9 +54,32 @@ Plain `helm template` does neither. kubectl would run all hooks at once, and fai
 {{ if or (.Capabilities.APIVersions.Has "apps/v1/StatefulSet") (not (include "skein.controlled" .)) (include "skein.connected" .) }}true{{ end }}
 {{- end }}
 
-{{/* In milliseconds; 0 stands for the node timeout. A raised node timeout applies unless quorumTimeout is given. */}}
+{{/* "true" or nothing: whether the nodes have write-commit in-sync, which is their default. */}}
+{{- define "skein.inSync" -}}
+{{ if has .Values.writeCommit (list "" "in-sync") }}true{{ end }}
+{{- end }}
+
+{{/*
+In milliseconds, or 0 to leave it to the node. That means 400 with in-sync, but the chart's node timeout with quorum and
+quorum-memory.
+*/}}
 {{- define "skein.quorumTimeout" -}}
-{{ kindIs "invalid" .Values.quorumTimeout | ternary (gt (int .Values.nodeTimeout) 5000 | ternary 0 400) (int .Values.quorumTimeout) }}
+{{- $given := not (kindIs "invalid" .Values.quorumTimeout) }}
+{{- if hasPrefix "quorum" .Values.writeCommit }}{{ $given | ternary (int .Values.quorumTimeout) (gt (int .Values.nodeTimeout) 5000 | ternary 0 400) }}
+{{- else if and $given (include "skein.inSync" .) }}{{ int .Values.quorumTimeout | default (int .Values.nodeTimeout) }}
+{{- else }}0
+{{- end }}
+{{- end }}
+
+{{/*
+"yes", "no", or nothing to leave cluster-shared-state to the nodes. A starting node finds the changes of its users by
+comparing them with a record in its directory. Without volumes there is none, so a cluster that shares would ignore the
+changes that come with new pods.
+*/}}
+{{- define "skein.sharedState" -}}
+{{- if kindIs "bool" .Values.sharedState }}{{ include "skein.word" .Values.sharedState }}
+{{- else if not .Values.persistence.enabled }}no
+{{- end }}
 {{- end }}
 
 {{/* Not empty if the nodes have an https-port. */}}

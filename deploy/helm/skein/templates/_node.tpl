@@ -61,7 +61,7 @@ spec:
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       command: [skein-node]
       args:
-        - /etc/skein/config/skein.conf
+        - /etc/skein/node/skein.conf
         - --cluster-announce-ip=$(POD_IP)
         - --cluster-announce-hostname=$(POD_NAME).{{ include "skein.nodes" . }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
         - --cluster-announce-human-nodename=$(POD_NAME)
@@ -77,8 +77,8 @@ spec:
         {{- else if and .Values.https.plainLogins .Values.tls.enabled }}
         - --http-plain-logins=yes
         {{- end }}
-        {{- if and (hasPrefix "quorum" .Values.writeCommit) (include "skein.quorumTimeout" . | int) }}
-        - --cluster-quorum-timeout={{ include "skein.quorumTimeout" . }}
+        {{- with include "skein.quorumTimeout" . | int }}
+        - --cluster-quorum-timeout={{ . }}
         {{- end }}
         {{- with $zone }}
         - --availability-zone={{ . }}
@@ -98,13 +98,11 @@ spec:
         - --archive-max-lag={{ .Values.backup.maxLagSeconds | default 60 | int }}
         {{- end }}
         {{- end }}
-        {{- if .Values.sharedState }}
-        - --cluster-shared-state=yes
-        - --cluster-local-state=user/skein-reload
-        {{- else }}
-        - --cluster-shared-state=no
+        {{- with include "skein.sharedState" . }}
+        - --cluster-shared-state={{ . }}
         {{- end }}
         {{- if $reloads }}
+        - --cluster-local-state=user/skein-reload
         - --aclfile=/run/skein/users.acl
         - --include=/run/skein/auth.conf
         {{- if and .Values.tls.enabled (not (hasKey .Values.config "tls-auto-reload-interval")) }}
@@ -116,7 +114,7 @@ spec:
         - --cluster-announce-client-ipv4=$(HOST_IP)
         {{- end }}
         # A pattern, so that the node still starts after an upgrade has removed the file.
-        - --include=/etc/skein/config/$(POD_NAME).con[f]
+        - --include=/etc/skein/node/$(POD_NAME).con[f]
         {{- end }}
       env:
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -169,7 +167,7 @@ spec:
       resources: {{- toYaml ($set.witness | ternary .Values.witness .Values).resources | nindent 8 }}
       volumeMounts:
         - {name: data, mountPath: /data}
-        - {name: config, mountPath: /etc/skein/config, readOnly: true}
+        - {name: config, mountPath: /etc/skein/node, readOnly: true}
         {{- include "skein.secretMounts" . | nindent 8 }}
         {{- if $drains }}
         - {name: account, mountPath: /etc/skein/account, readOnly: true}

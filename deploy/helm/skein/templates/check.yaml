@@ -41,6 +41,10 @@ spec:
       image: {{ quote $image }}
       imagePullPolicy: {{ $.Values.image.pullPolicy }}
       command: [skein-node, /etc/skein/config/skein.conf, --check-config]
+      {{- if and (eq $index 0) (not $.Values.writeCommit) }}
+      # An image that lacks this mode would start without an AOF, and wait for no replica.
+      args: [--write-commit=in-sync]
+      {{- end }}
       volumeMounts:
         - {name: data, mountPath: /data}
         - {name: config, mountPath: /etc/skein/config, readOnly: true}

@@ -10,6 +10,12 @@ metadata: {{- include "skein.metadata" (dict "root" $ "name" (include "skein.nam
 data:
   skein.conf: |
     {{- include "skein.conf" . | nindent 4 }}
+{{- if not .Values.writeCommit }}
+  chart-0.5.0.conf: |
+    # Only for pods of chart 0.5.0 that restart during an upgrade. Later pods have this volume at another path.
+    write-commit replica
+    appendonly yes
+{{- end }}
 {{- $external := .Values.external }}
 {{- if $external.enabled }}
 {{- range $index, $pod := splitList " " (include "skein.podNames" .) }}
