@@ -37,11 +37,9 @@ CONFIGURATIONS = {
     "disk": (installation.skein_node, ["--write-commit=disk"]),
     "memory": (installation.skein_node, ["--write-commit=memory"]),
     IN_MEMORY: (installation.skein_node, ["--write-commit=" + IN_MEMORY]),
-    IN_SYNC: (installation.skein_node, ["--write-commit=" + IN_SYNC]),
+    IN_SYNC: (installation.skein_node, ["--defaults"]),
     "no-aof": (installation.skein_node, ["--write-commit=memory", "--set=appendonly=no", "--set=save=3600 1"])}
-# Replicas stay in their groups.
-COMMON = ["--linearizable", "--timeout=1000", "--rate=100", "--calm=0.2", "--set=cluster-migration-barrier=100",
-          "--page=" + os.devnull]
+COMMON = ["--linearizable", "--timeout=1000", "--rate=100", "--calm=0.2", "--page=" + os.devnull]
 
 
 def faults_of(configuration: str, unsharded: bool = False) -> list[str]:
@@ -74,11 +72,13 @@ def _pauses(results: list[Result]) -> str:
 
 
 def summary(name: str, results: list[Result]) -> str:
+    unsynced = sum(result.unsynced for result in results)
     return ("%s: %d rounds, %d with lost writes, %d of %d acknowledged writes lost, %d of %d reads stale, "
-            "%d rounds with other failures; write pause in node timeouts: %s" % (
+            "%d rounds with other failures; write pause in units of --timeout: %s%s" % (
                 name, len(results), sum(result.lost > 0 for result in results), sum(result.lost for result in results),
                 sum(result.acknowledged for result in results), sum(result.stale for result in results),
-                sum(result.reads for result in results), sum(result.other for result in results), _pauses(results)))
+                sum(result.reads for result in results), sum(result.other for result in results), _pauses(results),
+                "; shards without power lost %d unsynced writes" % unsynced if unsynced else ""))
 
 
 def _tell_round(result: Result) -> None:
@@ -99,8 +99,8 @@ def _tell_faults(results: list[Result]) -> None:
     by_fault = collections.defaultdict(list)
     for result in results:
         by_fault[result.round.fault].append(result)
-    line = "  %-29s %6s %6s %6s %6s  %s"
-    console.say(line % ("", "rounds", "failed", "lost", "stale", "write pause in node timeouts"), "bold")
+    line = "  %-33s %6s %6s %6s %6s  %s"
+    console.say(line % ("", "rounds", "failed", "lost", "stale", "write pause in units of --timeout"), "bold")
     for name, some in sorted(by_fault.items()):
         console.say(line % (name, len(some), sum(bool(one.findings) for one in some), sum(one.lost for one in some),
                             sum(one.stale for one in some), _pauses(some)))
@@ -114,8 +114,8 @@ def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="skein-chaos campaign", description=__doc__, allow_abbrev=False,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("configuration", choices=CONFIGURATIONS,
-                        help="Skein with this write-commit (no-aof: memory with snapshots only), "
-                        "or Redis or Valkey")
+                        help="Skein with this write-commit (in-sync: with all its defaults; no-aof: memory with "
+                        "snapshots only), or Redis or Valkey")
     parser.add_argument("--rounds", type=command_line.number(1, 10 ** 6), metavar="N", help="rounds (one per fault)")
     parser.add_argument("--seed", type=int, default=1, metavar="N", help="seed of the first round (1)")
     parser.add_argument("--jobs", type=command_line.number(1, 64), default=1, metavar="N",

@@ -7,6 +7,7 @@ from typing import Iterable
 
 import resp
 from ballast import Command, raise_errors
+from clients import Load
 from errors import Unexpected
 from fleet import Fleet
 from needs import Need
@@ -16,6 +17,12 @@ from slots import slot_of, tag_of
 _WAIT_MS = 20000
 # For servers that cannot confirm a write. With appendfsync everysec, Redis documents a lag of up to two seconds.
 _UNCONFIRMED_SECONDS = 3
+
+
+def of_clients(fleet: Fleet, load: Load, more: Iterable[str] = ()) -> float:
+    """Takes a checkpoint of the keys of all clients, and of `more`."""
+    spans = [name for span in load.spanning.spans for _, name in span.parts]
+    return take(fleet, load.prefix, [*load.names(), *spans, *load.searching.names(), *more])
 
 
 def take(fleet: Fleet, prefix: str, keys: Iterable[str]) -> float:

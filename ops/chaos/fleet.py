@@ -46,9 +46,10 @@ class Fleet:
         self.net = net
         offers = offers | {Need.ISOLATE} if Need.CUT in offers else offers
         self.lacks = {need: need.value for need in Need if need not in offers}
-        self.timeout = int(nodes[0].setting("cluster-node-timeout") or timeout_ms) / 1000  # seconds
+        self.node_timeout = int(nodes[0].setting("cluster-node-timeout") or timeout_ms) / 1000  # seconds
+        self.timeout = self.node_timeout  # Faults and deadlines are multiples of it. --defaults shortens it.
         self.patience = max(90.0, 10 * self.timeout)  # seconds that recovery may take
-        self.quorum = all(node.setting("write-commit") in QUORUM_MODES for node in self.data_nodes)
+        self.quorum = self.all_in_quorum_mode()
         self.unsharded = nodes[0].cluster_info().get("cluster_sharding") == "no"
         self.proxy_port = 0  # if set, clients send their commands to this port of any node
         self.links_churn = False  # among so many links that are made anew, one is always on its way
@@ -83,6 +84,7 @@ class Fleet:
         atomic = all(node.accepts("CLUSTER", "GETSLOTMIGRATIONS") for node in roles)
         by_key = all(node.accepts("COMMAND", "GETKEYS", "MIGRATE", "host", 1, "key", 0, 1) for node in roles)
         logs = all(node.info("persistence").get("aof_enabled") == "1" for node in self.data_nodes)
+        saves = all(node.setting("save") for node in self.data_nodes)
         in_memory = any(node.setting("write-commit") == IN_MEMORY for node in self.data_nodes)
         unsynced = any(node.setting("write-commit") == IN_SYNC and node.setting("appendfsync") != "always"
                        for node in self.data_nodes)
@@ -92,6 +94,7 @@ class Fleet:
                  Need.MOVE: len(roles) >= 2 and (atomic or by_key), Need.BY_KEY: by_key, Need.LINEAR: self.quorum,
                  Need.PROMISE: self.quorum,
                  Need.QUORUM: all("cluster_quorum_state" in node.cluster_info() for node in self.nodes),
+                 Need.SAVED: (logs or saves) and not in_memory,
                  Need.LOG: logs and not in_memory, Need.LOG_OR_IN_MEMORY: logs or in_memory,
                  Need.IN_MEMORY: in_memory and self.quorum, Need.RESTART_ALL: not in_memory,
                  Need.UNPLUG_ALL: not in_memory and not unsynced}
@@ -99,6 +102,9 @@ class Fleet:
 
     def all_set(self, directive: str, value: str) -> bool:
         return all(node.setting(directive) == value for node in self.data_nodes)
+
+    def all_in_quorum_mode(self) -> bool:
+        return all(node.setting("write-commit") in QUORUM_MODES for node in self.data_nodes)
 
     def others(self, *nodes: Node) -> list[Node]:
         return [node for node in self.nodes if node not in nodes]
@@ -170,7 +176,7 @@ class Fleet:
             self._check_faults()
             views = (node.view() for node in self.others(*lost))
             return all("fail" in view[node.id].flags for view in views for node in lost)
-        return await_true(failed, 5 * self.timeout + 10, "not every node reports %s as failed" % names(lost), 0.05)
+        return await_true(failed, 5 * self.node_timeout + 10, "not every node reports %s as failed" % names(lost), 0.05)
 
     def await_promotion(self, replicas: Sequence[Node], seconds: float | None = None) -> Node:
         """The one of them that has become a primary."""

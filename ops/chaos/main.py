@@ -58,7 +58,7 @@ def _describe(run: Run, fleet: Fleet) -> None:
     shape = "unsharded" if fleet.unsharded else "%d primaries" % len(fleet.roles())
     shape += "".join(", witness %s" % witness for witness in fleet.witnesses)
     _fact(run, "cluster", "%d nodes of %s, %s, node timeout %.0f ms%s" % (
-        len(fleet.nodes), version, shape, fleet.timeout * 1000, "".join(settings)))
+        len(fleet.nodes), version, shape, fleet.node_timeout * 1000, "".join(settings)))
 
 
 def _run(options: argparse.Namespace, folder: pathlib.Path, run: Run, undo: Undo) -> None:
@@ -105,7 +105,7 @@ def _run(options: argparse.Namespace, folder: pathlib.Path, run: Run, undo: Undo
             _fact(run, "stopped", "after %s with seed %d" % (run.trials[-1].name, seed))
             return
     if options.rounds > 1:
-        console.tell_pauses(run, fleet.timeout)
+        console.tell_pauses(run, fleet.node_timeout)
     if before:
         after = leaks.measure(fleet)
         _fact(run, "at the end", leaks.in_words(before, after))

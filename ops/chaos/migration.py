@@ -29,8 +29,8 @@ class Migration(abc.ABC):
         self._groups = source_slot, target_slot
         self._locate()
 
-    def back(self) -> "Migration":
-        return type(self)(self.fleet, self.slots, *reversed(self._groups))
+    def back(self, way: "type[Migration] | None" = None) -> "Migration":
+        return (way or type(self))(self.fleet, self.slots, *reversed(self._groups))
 
     def complete(self) -> float:
         """Moves all slots that have not arrived, in a healthy cluster. Returns the seconds that the servers took."""

@@ -31,7 +31,7 @@ SUITE_DEFAULTS: dict[str, dict[str, Any]] = {
 # The options that only some targets take.
 ONLY_FOR = {
     ("local",): ("node", "upgrade_from", "primaries", "replicas", "shards", "fsync", "write_commit", "set", "network",
-                 "faulty_disk", "idle", "keep", "zoo", "suite", "unsharded", "witness", "proxy", "search"),
+                 "faulty_disk", "idle", "keep", "zoo", "suite", "unsharded", "witness", "proxy", "search", "defaults"),
     ("cluster",): (*(action + "_command" for action in user_commands.ACTIONS), "command_timeout"),
     ("cluster", "containers", "pods"): ("user", "cacert", "cert", "key", "tls_name", "clean_up"),
     ("containers", "pods"): ("port",),
@@ -117,6 +117,8 @@ def _add_local(add: Callable[..., object]) -> None:
     add("--fsync", choices=("always", "everysec", "no"), help="appendfsync (everysec)")
     add("--write-commit", choices=("memory", "disk", "replica", *QUORUM_MODES),
         help="the commit mode (memory); quorum-memory runs without an AOF")
+    add("--defaults", action="store_true", default=None, help="leave the commit mode, persistence, timeouts and "
+        "threads to the nodes; --timeout then only scales the faults")
     add("--set", action="append", type=directive, metavar="NAME=VALUE", help="set a directive on every node")
     for name, words in (("wires", "a proxy in front of each node: partitions and delay without root (default)"),
                         ("namespaces", "a network namespace per node: partitions; needs root and iproute2"),
@@ -191,7 +193,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         parser.error("--proxy does not work with --unsharded, --witness or --upgrade-from")
     if options.rate and options.rate < 50:
         parser.error("--rate must be 0, or at least 50")
-    options.linearizable |= options.write_commit in QUORUM_MODES
+    if options.defaults and (options.write_commit or options.fsync or options.shards or options.idle or options.zoo):
+        parser.error("--defaults does not work with --write-commit, --fsync, --shards, --idle or --zoo")
+    options.linearizable |= options.write_commit in QUORUM_MODES or bool(options.defaults and not options.upgrade_from)
     if options.linearizable and (options.zoo or options.idle):
         parser.error("--zoo and --idle do not work with --linearizable or --write-commit quorum")
     values.update({name: value for name, value in _defaults(options).items() if values[name] is None})

@@ -45,11 +45,12 @@ class Result:
     lost: int
     reads: int
     stale: int
-    pause: float | None  # in node timeouts
+    pause: float | None  # in units of --timeout
     findings: list[str]  # examples; none if it passed
     other: bool  # it has findings that are not COUNTED
     error: str = ""  # why the harness could not complete it
     logs: str = ""  # the folder that was kept
+    unsynced: int = 0  # writes that a shard was allowed to lose with its power; `lost` does not count them
 
 
 class Job:
@@ -58,6 +59,7 @@ class Job:
 
     def __init__(self, options: argparse.Namespace) -> None:
         self._options = options
+        self._mode = IN_SYNC if options.defaults else options.write_commit
         self._undo = Undo([])
         self._trials: Trials | None = None
         self._shape = (0, False)  # of the fleet: its replicas, and whether it has a witness
@@ -83,13 +85,15 @@ class Job:
                         None if trial.pause is None else trial.pause / self._fleet.timeout,
                         [str(finding) for finding in trial.examples(1)],
                         any(finding.kind not in COUNTED for finding in trial.findings), problem)
-        if problem or result.other or trial.findings and self._options.write_commit in QUORUM_MODES or recovery and (
+        if fault.kind == "blackouts" and not trial.findings:
+            result.unsynced, result.lost, result.stale = result.lost, 0, 0
+        if problem or result.other or trial.findings and self._mode in QUORUM_MODES or recovery and (
                 trial.findings or self._keep):
             self._keep, result.logs = True, str(self._folder)
             if trial.judged:
                 (self._folder / "chaos.html").write_text(page.render(Run(trials=[trial])), "utf-8", "replace")
             (self._folder / "events.log").write_text(event_log(trial), "utf-8", "replace")
-        if recovery or result.logs:
+        if recovery or result.logs or self._options.defaults and fault.kind == "modes":  # That sets directives.
             self.close()
         return result
 
@@ -114,20 +118,22 @@ class Job:
         self._shape, self._keep = (replicas, witness), bool(self._options.keep)
         self._folder = pathlib.Path(tempfile.mkdtemp(prefix="skein-chaos-")).resolve()
         self._undo.add("delete the folder", lambda: None if self._keep else shutil.rmtree(self._folder))
-        wanted = {Need.CLOCK, Need.POWER, *([Need.DISK] if self._options.write_commit in ("quorum", IN_SYNC) else [])}
+        wanted = {Need.CLOCK, Need.POWER, *([Need.DISK] if self._mode in ("quorum", IN_SYNC) else [])}
         if self._options.only:
             wanted = {need for fault in plan.wanted(self._options) for need in fault.needs}
         options = copy.copy(self._options)
         options.replicas, options.witness = replicas, witness
+        if not options.defaults:  # Replicas stay in their groups.
+            options.set = [("cluster-migration-barrier", 100), *(options.set or ())]
         if recovery:
             options.network, wanted = "relay", set()
             # A replica's data must not become too old for an election while a slow machine prepares the fault.
-            options.set = [("cluster-replica-validity-factor", 3 * PATIENCE), *options.set]
+            options.set = [("cluster-replica-validity-factor", 3 * PATIENCE), *(options.set or ())]
         options.primaries = options.primaries or (1 if recovery and replicas == 2 else 3)
         self._fleet = local.open_fleet(options, self._folder, wanted, self._undo)
         self._fleet.offer_clients(linearizable=True)
         self._fleet.survey()
-        self._fleet.patience = PATIENCE * self._fleet.timeout
+        self._fleet.patience = max(PATIENCE * self._fleet.timeout, 4 * self._fleet.node_timeout)
         self._trials = Trials(self._fleet, self._options, self._options.prefix, self._run, thorough=False)
 
 

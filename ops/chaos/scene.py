@@ -11,6 +11,7 @@ from ballast import Ballast
 from clients import Load
 from errors import Unexpected
 from fleet import Fleet, names
+from judge.bounds import Blackout
 from judge.history import Finding
 from judge.promise import Gone
 from ledger import Ledger
@@ -39,6 +40,7 @@ class Scene:
         self.hit: set[int] = set()  # the slots whose pause is measured; none: all
         self.down: set[Node] = set()  # stopped, and not yet serving again
         self.killed_shards: set[Node] = set()  # the primaries that were killed together with all their replicas
+        self.blackout: Blackout | None = None  # set once a whole shard has lost writes that it need not sync
         self.moved_by_key: set[int] = set()  # slots whose keys MIGRATE has deleted from their source
         self.whole_slots: set[int] = set()  # They hold whole databases, and move only atomically.
 

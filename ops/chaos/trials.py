@@ -141,9 +141,7 @@ class Trials:
         if self._strict or self._fleet.can(Need.RECOVERY):
             return None
         self._calm(scene, 0)
-        spans = [name for span in scene.load.spanning.spans for _, name in span.parts]
-        keys = scene.load.names() + spans + scene.load.searching.names()
-        return Bounds(checkpoint.take(self._fleet, scene.load.prefix, keys))
+        return Bounds(checkpoint.of_clients(self._fleet, scene.load))
 
     def _volatile(self, scene: Scene, owners: dict[int, Node]) -> set[int]:
         """The slots of shards that died without an AOF, and those whose only copy MIGRATE may have left unsynced."""
@@ -205,6 +203,9 @@ class Trials:
             trial.excuse = survival.excuse(gone)
             scene.ledger.judge(trial.verdict)
             return survival.unexplained(trial.verdict, gone)
+        if scene.blackout:
+            trial.excuse = "writes that no disk had"
+            return scene.blackout.unexplained(trial.verdict.findings)
         found = trial.verdict.unexplained(bool(trial.excuse), self._promise.may_lose_replicated(scene.gone))
         ignored = "stale read" if Gone.EMPTIED in scene.gone and not self._strict else ""
         if bounds and trial.excuse:

@@ -2,8 +2,8 @@
 
 from types import ModuleType
 
-from faults import (bus, clocks, commands, cuts, delay, disks, large, mixes, modes, moves, pairs, partial, processes,
-                    restarts, snapshots, upgrades, wipes, witnesses, zoo)
+from faults import (blackouts, bus, clocks, commands, cuts, delay, disks, large, mixes, modes, moves, pairs, partial,
+                    processes, restarts, snapshots, upgrades, wipes, witnesses, zoo)
 from faults.fault import Fault
 from faults.recovery import damage, full_syncs, outages, stalls
 from needs import Need
@@ -16,7 +16,7 @@ def _faults(*modules: ModuleType) -> dict[str, Fault]:
 
 LONG = {**_faults(commands, processes, snapshots, disks, wipes, clocks, cuts, delay, bus, upgrades, moves, large, pairs,
                   modes, restarts, witnesses), **{one.name: one for one in mixes.GENERATED}, **_faults(mixes),
-        **{one.name: one for one in partial.GENERATED}, **_faults(partial)}
+        **{one.name: one for one in partial.GENERATED}, **_faults(partial, blackouts)}
 RECOVERY = {one.name: one for one in (*full_syncs.FAULTS, *damage.FAULTS, *outages.FAULTS, *stalls.FAULTS)}
 FAULTS = {**LONG, **RECOVERY, **_faults(zoo)}
 KINDS = {one.kind: [name for name in FAULTS if FAULTS[name].kind == one.kind] for one in FAULTS.values()}
@@ -60,7 +60,8 @@ def in_memory_campaign() -> list[str]:
 
 
 def in_sync_campaign() -> list[str]:
-    """The faults that leave one copy its power. Slots also move key by key, and whole shards are killed."""
+    """Slots also move key by key and by redis-cli, and whole shards are killed or lose power."""
     names = [*CAMPAIGN, *KINDS["partial"], "kill-pair", "kill-everything", "move-key-by-key", "move-and-kill-source",
-             "move-and-kill-target", "move-and-kill-both", "move-and-kill-everything"]
+             "move-and-kill-target", "move-and-kill-both", "move-and-kill-everything", "reshard",
+             "unplug-primary-and-pause-replicas", *2 * KINDS["blackouts"], *5 * ["reshard-and-another"]]
     return [name for name in names if Need.UNPLUG_ALL not in FAULTS[name].needs]

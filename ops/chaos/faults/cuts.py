@@ -17,7 +17,8 @@ from slots import slot_of
 
 def _await_down(scene: Scene, nodes: Sequence[Node]) -> float:
     return await_true(lambda: all(node.cluster_info()["cluster_state"] == "fail" for node in nodes),
-                      3 * scene.fleet.timeout + 10, "while isolated, %s still reports cluster_state:ok" % names(nodes))
+                      3 * scene.fleet.node_timeout + 10,
+                      "while isolated, %s still reports cluster_state:ok" % names(nodes))
 
 
 def isolate(scene: Scene, node: Node, mute: bool = True, deaf: bool = True) -> str:

@@ -14,6 +14,7 @@ from fleet import Fleet, names
 from needs import Need
 from node import Node
 from scene import Scene
+from targets.local_node import local
 
 MIX = (Need.LINEAR, Need.LOCAL, Need.LOG_OR_IN_MEMORY, Need.LOAD, Need.CUT, Need.CLOCK, Need.POWER, *FAILOVER)
 
@@ -190,9 +191,33 @@ def cut_link_and_kill_primary(scene: Scene) -> str:
         victims.primary, "after writes had resumed" if alone else "while writes waited", scene.well())
 
 
+@fault(*MIX)
+def unplug_primary_and_pause_replicas(scene: Scene) -> str:
+    """Restarts a primary after a power loss while its replicas are paused; it must not continue without them."""
+    primary = scene.primary()
+    wipes.await_other_copies(scene, primary)
+    local(primary).stall_syncs()
+    scene.last(0.2)
+    with scene.frozen(*scene.roles[primary], primary):  # The primary stops first, so it removes no replica.
+        dropped = scene.cut_power(primary)
+        scene.start(primary)
+        scene.last(2)
+    return "%s lost power and %d bytes while its replicas were paused, %s" % (primary, dropped, scene.well())
+
+
+def _disturb_move(scene: Scene, by_cli: bool) -> str:
+    spare = choices(destructive(scene.fleet), second=False)
+    return moves.during_move(scene, lambda *sides: _disturb(
+        scene, scene.random.choice(sides), scene.random.choice(spare)), by_cli)
+
+
 @fault(*MIX, *moves.MOVE)
 def move_and_another(scene: Scene) -> str:
     """Disturbs the source shard or the target shard of a move with a random short fault."""
-    spare = choices(destructive(scene.fleet), second=False)
-    return moves.during_move(scene, lambda *sides: _disturb(
-        scene, scene.random.choice(sides), scene.random.choice(spare)))
+    return _disturb_move(scene, by_cli=False)
+
+
+@fault(*MIX, *moves.RESHARD, Need.PROMISE)
+def reshard_and_another(scene: Scene) -> str:
+    """Does the same while redis-cli moves the slots, and then runs redis-cli --cluster fix."""
+    return _disturb_move(scene, by_cli=True)

@@ -36,7 +36,7 @@ def switch(scene: Scene, mode: str) -> float:
     return took
 
 
-def _set_aof(scene: Scene, node: Node, value: str) -> None:
+def set_aof(scene: Scene, node: Node, value: str) -> None:
     def settled() -> bool:
         info = node.info("persistence")
         return info["aof_rewrite_in_progress"] == info["aof_rewrite_scheduled"] == "0"
@@ -50,10 +50,10 @@ def aof_enabled(scene: Scene) -> Iterator[None]:
     """Gives every node an AOF for the duration of the block."""
     lacking = [node for node in scene.fleet.nodes if node.setting("appendonly") == "no"]
     for node in lacking:
-        _set_aof(scene, node, "yes")
+        set_aof(scene, node, "yes")
     yield
     for node in lacking:
-        _set_aof(scene, node, "no")
+        set_aof(scene, node, "no")
 
 
 @fault(Need.LOCAL, Need.QUORUM, Need.LOG_OR_IN_MEMORY, Need.LOAD)

@@ -17,17 +17,19 @@ from judge.promise import Gone
 from migration import OVER, STEP_SECONDS, Atomic, KeyByKey, Migration
 from needs import Need
 from node import Node
+from redis_cli import Reshard
 from scene import Scene
-from slots import slot_of, tag_of
+from slots import SLOTS, slot_of, tag_of
 
 MOVE = (Need.MOVE, Need.LOAD)
 KILL = (*MOVE, Need.KILL, Need.LOG)
+RESHARD = (*MOVE, Need.BY_KEY, Need.REDIS_CLI)
 BALLAST = 250  # keys in each slot that the clients write to
 
 
-def prepare(scene: Scene, source: Node, target: Node, atomic: bool) -> Migration:
+def prepare(scene: Scene, source: Node, target: Node, atomic: bool, below: int = SLOTS) -> Migration:
     """Chooses slots of the source that the clients write to, and adds ballast to them."""
-    stays, *movable = sorted(source.slots())
+    stays, *movable = sorted(slot for slot in source.slots() if slot < below)
     own = set(movable) if atomic else set(movable) - scene.whole_slots
     tags = [tag_of(register.key) for register in scene.load.keys if slot_of(register.key) in own]
     if not tags:
@@ -51,11 +53,14 @@ def tags_in(scene: Scene, move: Migration) -> list[str]:
     return [tag_of(register.key) for register in scene.load.keys if slot_of(register.key) in move.slots]
 
 
-def round_trip(scene: Scene, atomic: bool) -> tuple[Migration, Migration]:
-    """A move between two random primaries and its reverse, which also runs when the fault is undone."""
+def round_trip(scene: Scene, atomic: bool, by_cli: bool = False) -> tuple[Migration, Migration]:
+    """A move between two random primaries and its reverse, which also runs when the fault is undone. `by_cli`:
+    redis-cli moves the slots back. They go to a primary with higher slots, because it takes the lowest ones."""
     home, away = scene.primaries(2)
-    out = prepare(scene, home, away, atomic)
-    back = out.back()
+    if by_cli:
+        home, away = sorted((home, away), key=lambda node: min(node.slots()))
+    out = prepare(scene, home, away, atomic, min(away.slots()) if by_cli else SLOTS)
+    back = out.back(Reshard if by_cli else None)
 
     def undo() -> None:
         scene.fleet.await_well()
@@ -79,24 +84,26 @@ def await_placement(scene: Scene, move: Migration) -> None:
                5 * scene.fleet.timeout + 5, 0.2)
 
 
-def _there_and_back(scene: Scene, atomic: bool) -> str:
-    out, back = round_trip(scene, atomic)
+def _there_and_back(scene: Scene, atomic: bool, by_cli: bool = False) -> str:
+    out, back = round_trip(scene, atomic, by_cli)
     began = time.monotonic()
     there = complete(scene, out)
     scene.ballast.thin(out.target)  # The old owner may still have its copies.
     home = complete(scene, back)
     if atomic:
         scene.forbid_errors(began, "error during a move")
-    return "%d slots moved %s from %s to %s in %.2f s, and back in %.2f s" % (
-        len(out.slots), out.WAY, out.source, out.target, there, home)
+    return "%d slots moved %s from %s to %s in %.2f s, and back%s in %.2f s" % (
+        len(out.slots), out.WAY, out.source, out.target, there, " " + back.WAY if by_cli else "", home)
 
 
-def during_move(scene: Scene, strike: Callable[[Node, Node], str]) -> str:
-    """`strike` gets the source and the target, and returns when all nodes are back."""
+def during_move(scene: Scene, strike: Callable[[Node, Node], str], by_cli: bool = False,
+                before: Callable[[], None] = lambda: None) -> str:
+    """`strike` gets the source and the target, and returns when all nodes are back. `before` runs just before the move
+    that it interrupts."""
     # Only the quorum modes promise that a move key by key loses nothing in a failover.
-    by_key = scene.fleet.quorum and scene.fleet.can(Need.BY_KEY) and scene.random.random() < 0.5
+    by_key = by_cli or scene.fleet.quorum and scene.fleet.can(Need.BY_KEY) and scene.random.random() < 0.5
     atomic = scene.fleet.can(Need.ATOMIC) and not by_key
-    out, back = round_trip(scene, atomic)
+    out, back = round_trip(scene, atomic, by_cli)
     delayed = atomic and scene.fleet.can(Need.DELAY)
     if delayed:
         sides = [out.source, out.target]
@@ -105,6 +112,7 @@ def during_move(scene: Scene, strike: Callable[[Node, Node], str]) -> str:
     while True:
         seconds = complete(scene, out)
         await_placement(scene, out)
+        before()
         scene.note("begin to move them back")
         back.begin()
         state = back.advance(share, seconds)
@@ -135,6 +143,12 @@ def move_slots(scene: Scene) -> str:
 def move_key_by_key(scene: Scene) -> str:
     """Moves slots to another primary and back with MIGRATE, even if the servers support atomic migration."""
     return _there_and_back(scene, atomic=False)
+
+
+@fault(*RESHARD)
+def reshard(scene: Scene) -> str:
+    """Moves slots to another primary with MIGRATE, and back with redis-cli --cluster reshard."""
+    return _there_and_back(scene, atomic=False, by_cli=True)
 
 
 @fault(*MOVE, Need.ATOMIC)

@@ -56,7 +56,7 @@ def _variant(name: str, role: str) -> Fault:
     about, failure, needs = FAILURES[name]
 
     def act(scene: Scene) -> str:
-        victims = Victims(scene, scene.primary())
+        victims = Victims(scene, scene.primary(), partial=True)
         node, must_resume = victims.pick(role == "primary"), victims.must_resume()
         with failure(victims, node):
             victims.hold(must_resume)

@@ -3,7 +3,7 @@
 from typing import Sequence
 
 from errors import await_true
-from faults import moves
+from faults import modes, moves
 from faults.fault import FAILOVER, fault
 from faults.processes import replace, stop_cleanly
 from needs import Need
@@ -11,18 +11,26 @@ from node import Node
 from scene import Scene
 from targets.local_node import local
 
-UPGRADE = (Need.UPGRADE, Need.LOG, Need.LOAD)
+UPGRADE = (Need.UPGRADE, Need.SAVED, Need.LOAD)
 BALLAST = 700  # keys of each primary
+
+
+def _is_rollback(node: Node, binary: str) -> bool:
+    """If so, the steps of docs/upgrading.md apply."""
+    return local(node).setup.skein and binary != local(node).setup.binary
 
 
 def roll(scene: Scene, nodes: Sequence[Node], binary: str = "") -> float:
     """Restarts the nodes in turn, with another binary if one is given. Returns the longest recovery."""
     worst = 0.0
     for node in nodes:
+        if binary and _is_rollback(node, binary) and "appendonly" not in local(node).setup.directives:
+            modes.set_aof(scene, node, "no")
         stop_cleanly(scene, node)
         if binary:
             local(node).binary = binary
         scene.start(node)
+        scene.fleet.quorum = scene.fleet.all_in_quorum_mode()  # The default depends on the version.
         worst = max(worst, scene.fleet.await_well())
     scene.roles = scene.fleet.roles()
     return worst
@@ -75,7 +83,11 @@ def _change_version(scene: Scene, binary: str) -> str:
     for primary in scene.roles:
         scene.ballast.fill_anywhere(primary, BALLAST)
     for node in scene.fleet.data_nodes:  # The other version is to read base files as well as log records.
-        _rewrite(scene, node)
+        if node.setting("appendonly") == "yes":
+            _rewrite(scene, node)
+    first = local(scene.fleet.nodes[0])
+    if _is_rollback(first, binary) and "write-commit" not in first.setup.directives:
+        modes.switch(scene, "memory")
     mixed = _mix(scene, binary)
     worst = roll(scene, [node for node in replicas_first(scene) if local(node).binary != binary], binary)
     scene.fleet.survey()

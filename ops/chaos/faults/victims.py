@@ -13,9 +13,11 @@ ALONE_SECONDS = 3  # at least so long write-commit replica waits for a replica
 
 
 class Victims:
-    """A replica group, with the roles that it had before the first disturbance."""
+    """A replica group, with the roles that it had before the first disturbance. `partial`: the victim keeps
+    answering on the cluster bus, so it may be replaced only after the node timeout."""
 
-    def __init__(self, scene: Scene, primary: Node) -> None:
+    def __init__(self, scene: Scene, primary: Node, partial: bool = False) -> None:
+        self._detection = scene.fleet.node_timeout if partial else scene.fleet.timeout
         self.scene, self.primary, self.replicas = scene, primary, scene.roles[primary]
         self._shards = {node: node.slots() for node in scene.roles}
         self.slots = self._shards[primary]
@@ -44,7 +46,7 @@ class Victims:
     def deadline(self) -> float:
         """The seconds that a single fault may stop writes. The slowest rule, for a slow replica, needs two node
         timeouts; the rest is for a busy machine."""
-        return 3 * self.scene.fleet.timeout + 3
+        return self._detection + 2 * self.scene.fleet.timeout + 3
 
     def must_resume(self) -> bool:
         """Whether the servers' configuration promises writes while one node of the group is out."""

@@ -41,7 +41,7 @@ class Finding:
     kind: str
     key: str
     words: str
-    # Of a loss or a stale read: the acknowledged writes that were missing, oldest first.
+    # Of a loss or a stale read: the acknowledged or read writes that were missing, oldest first.
     missing: Sequence[Write] = dataclasses.field(default=(), compare=False, repr=False)
 
     def __str__(self) -> str:

@@ -61,12 +61,14 @@ class SharedKey:
         missing = known.keys() - set(kept)
         lost = [number for number in missing if self._write(number).outcome is Outcome.ACKNOWLEDGED]
         verdict.lost += len(lost)
+        for kind, numbers, words in (
+                ("lost", lost, "acknowledged writes are missing"),
+                (VANISHED, missing.difference(lost), "unacknowledged writes were read and are missing")):
+            if numbers:
+                writes = [dataclasses.replace(self._write(number), ended=known[number]) for number in sorted(numbers)]
+                verdict.findings.append(
+                    Finding(kind, self.key, "%d %s, the first is %d" % (len(numbers), words, min(numbers)), writes))
         found = [*self._against_real_time(kept, known)]
-        if lost:
-            found.append(("lost", "%d acknowledged writes are missing, the first is %d" % (len(lost), min(lost))))
-        if vanished := missing.difference(lost):
-            found.append((VANISHED, "%d unacknowledged writes were read and are missing, the first is %d" % (
-                len(vanished), min(vanished))))
         for branch in self._branches:
             found += self._wrong_reads(branch, kept, known)
         verdict.findings += [Finding(kind, self.key, words) for kind, words in found]

@@ -72,7 +72,7 @@ def find_programs(name: str, options: argparse.Namespace, *tools: str) -> None:
 
 def prepare(options: argparse.Namespace) -> None:
     manual.read()
-    find_programs("production", options, "cc", "openssl", "prlimit", "setpriv", "setsid")
+    find_programs("production", options, "cc", "openssl", "prlimit", "redis-cli", "setpriv", "setsid")
     options.upgrade_from = options.upgrade_from and local.find_program(options.upgrade_from)
     if not shutil.which("promtool"):
         console.say("The alerts are not checked, because promtool is not installed.", "yellow")

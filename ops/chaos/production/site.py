@@ -18,6 +18,8 @@ from undo import Undo, uninterrupted
 
 # Each node gets its own directory and certificate.
 PER_NODE = ("dir", "tls-cert-file", "tls-key-file", "tls-ca-cert-file")
+# What the manual of the previous release recommends in addition. An upgraded cluster keeps these lines.
+PREVIOUS_RELEASE = {"tls-cluster": "yes", "cluster-shared-state": "yes", "appendonly": "yes", "write-commit": "quorum"}
 
 
 @dataclasses.dataclass
@@ -48,6 +50,8 @@ def open_site(manual: Manual, options: argparse.Namespace, first_binary: str, li
     """Returns when the cluster is healthy, has its users, and is being archived."""
     passwords = {user: new_password() for user in (ADMIN, *manual.users)}
     settings = directives(manual, options, passwords[ADMIN])
+    if first_binary != options.node:
+        settings = PREVIOUS_RELEASE | settings
     with uninterrupted():
         network = Namespaces()
         undo.add("remove the network", network.close)
@@ -60,8 +64,8 @@ def open_site(manual: Manual, options: argparse.Namespace, first_binary: str, li
     for spare in machines[count:]:
         undo.add("stop %s" % spare, spare.close)
     local.start_nodes(machines[:count], undo)
-    offers = {Need.LOCAL, Need.KILL, Need.STOP, Need.STAY_DOWN, Need.FREEZE, Need.SKEIN, Need.TLS, *network.OFFERS,
-              *libraries}
+    offers = {Need.LOCAL, Need.KILL, Need.STOP, Need.STAY_DOWN, Need.FREEZE, Need.SKEIN, Need.TLS, Need.REDIS_CLI,
+              *network.OFFERS, *libraries}
     cluster = Cluster(machines[:count], machines[count:], offers, passwords)
     cluster.await_well()
     cluster.offer_clients(linearizable=True)

@@ -35,8 +35,10 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
         raise CannotRun("--upgrade-from names the program under test")
     if skein != _is_skein(first):
         raise CannotRun("skein-node and other servers cannot be in one cluster: see --upgrade-from")
-    if not skein and (options.tls or options.write_commit or options.unsharded or options.proxy or options.search):
-        raise CannotRun("--tls, --write-commit, --proxy, --search, --unsharded and --witness need skein-node")
+    if not skein and (options.tls or options.write_commit or options.unsharded or options.proxy or options.search
+                      or options.defaults):
+        raise CannotRun("--tls, --write-commit, --defaults, --proxy, --search, --unsharded and --witness "
+                        "need skein-node")
     libraries = build_libraries(options, folder, wanted if skein else wanted - {Need.DISK})
     with uninterrupted():
         network = NETWORKS[options.network]()
@@ -49,9 +51,12 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
         nodes[-1].witness = True
     start_nodes(nodes, undo)
     offers = {Need.LOCAL, Need.KILL, Need.STOP, Need.STAY_DOWN, Need.FREEZE, Need.SKEIN, Need.TLS, Need.UPGRADE,
-              *network.OFFERS, *libraries}
-    only_if = {Need.SKEIN: skein, Need.SEEDS: skein, Need.TLS: options.tls, Need.UPGRADE: options.upgrade_from}
+              Need.REDIS_CLI, *network.OFFERS, *libraries}
+    only_if = {Need.SKEIN: skein, Need.SEEDS: "cluster-seeds" in setup.directives, Need.TLS: options.tls,
+               Need.UPGRADE: options.upgrade_from, Need.REDIS_CLI: shutil.which("redis-cli")}
     fleet = Fleet("", nodes, network, {need for need in offers if only_if.get(need, True)}, options.timeout)
+    if options.defaults:  # The default mode does not wait for the node timeout to replace a node.
+        fleet.timeout = options.timeout / 1000
     fleet.proxy_port = net.PROXY_PORT if options.proxy else 0
     fleet.place = "%s on this machine (%s%s), formed in %.1f s" % (
         os.path.basename(binary), options.network, ", TLS" if options.tls else "", form(fleet, options.primaries))
@@ -100,23 +105,33 @@ def build_libraries(options: argparse.Namespace, folder: pathlib.Path, wanted: s
     return libraries
 
 
-def _directives(options: argparse.Namespace, skein: bool) -> dict[str, object]:
-    directives = {"cluster-enabled": "yes", "cluster-node-timeout": options.timeout, "protected-mode": "no", "save": "",
+def _tuning(options: argparse.Namespace, skein: bool) -> dict[str, object]:
+    """The directives that --defaults leaves out."""
+    directives = {"cluster-enabled": "yes", "cluster-node-timeout": options.timeout, "save": "",
                   "appendonly": "no" if options.idle or options.write_commit == IN_MEMORY else "yes",
-                  "appendfsync": options.fsync, "enable-debug-command": "yes"}
-    if skein:
-        directives.update({"client-loops": options.shards, "storage-shards": options.shards})
-        if options.unsharded:
-            directives.update({"cluster-sharding": "no", "storage-shards": 1})
-        if options.proxy:
-            directives.update({"proxy-port": net.PROXY_PORT, "cluster-secret": secrets.token_hex(16)})
-        if options.search and not options.unsharded:
-            directives.update({"cluster-shared-state": "yes", "cluster-secret": secrets.token_hex(16)})
-        directives["write-commit"] = options.write_commit or "memory"
-        if options.network == "namespaces":
-            directives["cluster-seeds"] = SEED_NAME
-    else:
-        directives["repl-diskless-sync-delay"] = 0
+                  "appendfsync": options.fsync}
+    if not skein:
+        return {**directives, "repl-diskless-sync-delay": 0}
+    directives.update({"client-loops": options.shards, "storage-shards": 1 if options.unsharded else options.shards,
+                       "write-commit": options.write_commit or "memory"})
+    if options.search and not options.unsharded:
+        directives["cluster-shared-state"] = "yes"
+    if options.network == "namespaces":
+        directives["cluster-seeds"] = SEED_NAME
+    return directives
+
+
+def _directives(options: argparse.Namespace, skein: bool) -> dict[str, object]:
+    # The clients have no password, and the checks compare digests.
+    directives: dict[str, object] = {"protected-mode": "no", "enable-debug-command": "yes"}
+    if not options.defaults:
+        directives.update(_tuning(options, skein))
+    if options.unsharded:
+        directives["cluster-sharding"] = "no"
+    if options.proxy:
+        directives["proxy-port"] = net.PROXY_PORT
+    if options.proxy or options.search and not options.unsharded:
+        directives["cluster-secret"] = secrets.token_hex(16)
     return {**directives, **dict(options.set or ())}
 
 

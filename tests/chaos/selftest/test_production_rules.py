@@ -45,8 +45,8 @@ def test_the_campaign_changes_only_addresses_waits_and_loops_of_the_manual() -> 
         *site.PER_NODE, "tls-port", "proxy-port", "https-port", "cluster-seeds", "requirepass", "cluster-node-timeout",
         "cluster-quorum-timeout", "cluster-auto-balance-delay", "client-loops", "storage-shards",
         "clients-per-loop", "enable-debug-command"}
-    assert page.directives.items() >= {"port": "0", "tls-cluster": "yes", "write-commit": "quorum",
-                                       "cluster-shared-state": "yes", "cluster-primaries": "3"}.items()
+    assert page.directives.items() >= {"port": "0", "cluster-primaries": "3"}.items()
+    assert not used.keys() & site.PREVIOUS_RELEASE.keys()
     assert "proxy-port" in page.directives and "cluster-secret" not in page.directives
     assert "~app:*" in page.users["app"] and "+cluster|nodes" in page.users["archive"] and "--follow" in page.follower
 
