@@ -1,8 +1,8 @@
 """Client libraries that keep writing, for `ops/bench clients` and tests/apps.
 
 A writer is a program in tests/apps. Its arguments are the library, the mode (`cluster` or `sentinel`), the settings
-(`default`, or `tuned` as docs/clients.md advises) and the ports. It sets the key `b`, which is in the first shard,
-waits 50 ms and repeats. It prints `written` for each acknowledged write, and errors on standard error.
+(`default`, or `tuned` as docs/clients.md advises) and the ports. It increments a key of its own in the first shard,
+waits 50 ms and repeats. It prints `written` and the reply for each acknowledged write, and errors on standard error.
 
 ioredis, node-redis and redis-py also have the mode `standalone`, which takes one port and uses the default settings.
 """
@@ -29,6 +29,7 @@ class Writer:
     def __init__(self, library: str, mode: str, settings: str, ports: Sequence[int], folder: pathlib.Path) -> None:
         self.name = "%s, %s" % (library, settings)
         self.acknowledged: list[float] = []  # by time.monotonic()
+        self.repeated: list[int] = []  # replies that were not above the previous one, so writes were lost before them
         self._log = folder / ("%s-%s.log" % (library, settings))
         with open(self._log, "wb") as log:
             self._process = subprocess.Popen([*map(str, [*_COMMANDS[library], library, mode, settings, *ports])],
@@ -37,8 +38,13 @@ class Writer:
         self._reader.start()
 
     def _read(self) -> None:
+        previous = 0
         for line in self._process.stdout or ():
-            if line == b"written\n":
+            if line.startswith(b"written "):
+                count = int(line.split()[1])
+                if count <= previous:
+                    self.repeated.append(count)
+                previous = count
                 self.acknowledged.append(time.monotonic())
 
     def describe(self) -> str:

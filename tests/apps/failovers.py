@@ -31,13 +31,14 @@ KINDS = ["kill", "pause", "partition", "planned"]
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/apps/failovers", description=__doc__)
-    parser.add_argument("server", choices=["skein", "redis"],
-                        help="Skein with write-commit quorum, or Redis 8.8 with three Sentinels")
+    parser.add_argument("server", choices=["skein", "quorum", "redis"],
+                        help="Skein with its defaults or with write-commit quorum, or Redis 8.8 with three Sentinels")
     parser.add_argument("--faults", type=int, default=50, help="how many (default: 50)")
     parser.add_argument("--kinds", nargs="+", choices=KINDS, default=KINDS[:3],
                         help="taken in turn (default: all but planned, which is SENTINEL FAILOVER)")
     parser.add_argument("--timeout", type=int, default=2000,
-                        help="cluster-node-timeout or down-after-milliseconds (default: 2000)")
+                        help="paces the faults, and is the cluster-node-timeout of quorum and the "
+                        "down-after-milliseconds of redis (default: 2000)")
     parser.add_argument("--rate", type=float, default=4,
                         help="most jobs per second for each queue of each library; 0: no libraries (default: 4)")
     options = parser.parse_args()
@@ -89,8 +90,8 @@ def drain(application: job_queues.Application, primary: resp.Client) -> None:
 
 def run(options: argparse.Namespace, folder: pathlib.Path, cleanup: contextlib.ExitStack) -> int:
     """Returns the number of lost writes."""
-    binary = servers.built_node() if options.server == "skein" else peers.redis()
-    hosts = sentinel_hosts.Hosts(binary, folder, options.timeout, cleanup)
+    binary = peers.redis() if options.server == "redis" else servers.built_node()
+    hosts = sentinel_hosts.Hosts(binary, folder, options.timeout, options.server == "quorum", cleanup)
     hosts.await_healthy()
     pool = cleanup.enter_context(concurrent.futures.ThreadPoolExecutor(len(job_queues.LIBRARIES)))
     applications = [
@@ -123,7 +124,7 @@ def main() -> int:
         lost = run(options, folder, cleanup)
     if crashes := launcher.take_crashes():
         sys.exit("\n".join(crashes))
-    if lost and options.server == "skein":
+    if lost and options.server != "redis":
         return 1
     shutil.rmtree(folder)
     return 0

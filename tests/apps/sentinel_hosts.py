@@ -44,7 +44,10 @@ class _ConfiguredServer(launcher.Server):
 
 
 class Hosts:
-    def __init__(self, binary: str, folder: pathlib.Path, timeout_ms: int, cleanup: contextlib.ExitStack) -> None:
+    def __init__(self, binary: str, folder: pathlib.Path, timeout_ms: int, quorum: bool,
+                 cleanup: contextlib.ExitStack) -> None:
+        """Unless `quorum` is set, Skein has its default commit mode, persistence and timeouts."""
+        self._quorum = quorum
         self._is_skein = not launcher.is_peer(binary)
         self._network = namespaces.Namespaces()
         cleanup.callback(self._network.close)
@@ -64,13 +67,16 @@ class Hosts:
 
     def _configure(self, binary: str, folder: pathlib.Path, host: str, timeout_ms: int) -> list[launcher.Server]:
         common = ["bind " + host, "protected-mode no"]
-        data = [*common, "port %d" % PORT, 'save ""', "appendonly yes", "appendfsync always"]
+        data = [*common, "port %d" % PORT]
+        if self._quorum or not self._is_skein:
+            data += ['save ""', "appendonly yes", "appendfsync always"]
+        if self._quorum:
+            data += ["write-commit quorum", "cluster-node-timeout %d" % timeout_ms]
         if self._is_skein:
             return [_ConfiguredServer(binary, folder, [
-                *data, "write-commit quorum", "cluster-sharding no", "cluster-primaries 1", "cluster-replicas 2",
+                *data, "cluster-sharding no", "cluster-primaries 1", "cluster-replicas 2",
                 "cluster-seeds " + " ".join("%s:%d" % (seed, BUS_PORT) for seed in self._nodes),
-                "cluster-node-timeout %d" % timeout_ms, "sentinel-port %d" % SENTINEL_PORT,
-                "client-loops " + os.environ.get("SKEIN_LOOPS", "1")])]
+                "sentinel-port %d" % SENTINEL_PORT, "client-loops " + os.environ.get("SKEIN_LOOPS", "1")])]
         first = next(iter(self._nodes))
         # An isolated primary stops accepting writes after about one timeout.
         data += ["min-replicas-to-write 1", "min-replicas-max-lag %d" % max(1, timeout_ms // 1000),

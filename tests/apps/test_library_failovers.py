@@ -1,4 +1,7 @@
-"""The settings that docs/clients.md advises: with them, each library keeps writing through restarts and failovers."""
+"""The settings that docs/clients.md advises: with them, each library keeps writing through restarts and failovers.
+
+The nodes have default settings, and must lose no acknowledged write.
+"""
 
 import contextlib
 import pathlib
@@ -8,12 +11,13 @@ from collections.abc import Iterator
 
 import pytest
 
+import defaults
 import drivers
-from benchmarks import bench_failover, library_writers
+from benchmarks import library_writers
 from benchmarks.library_writers import Writer
 from conftest import skein_only
 from load_balancer import balancing
-from support import harness, proxies, sentinels, unsharded
+from support import harness, sentinels, unsharded
 from support.quorum import MakeNode
 from support.waits import await_that
 
@@ -37,33 +41,34 @@ def await_writes(writers: list[Writer]) -> None:
         return [writer.describe() for writer, goal in goals.items() if len(writer.acknowledged) < goal]
 
     await_that(lambda: not behind(), lambda: "\n".join(behind()), drivers.PATIENCE)
+    assert {writer.name: writer.repeated for writer in writers if writer.repeated} == {}
 
 
 @pytest.mark.extras
 def test_sentinel_mode(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
-    nodes = sentinels.form(make_node)
+    nodes = defaults.form_with_sentinels(make_node)
     with writing("sentinel", "tuned", [sentinels.port(node) for node in nodes], tmp_path) as writers:
         for stop in (harness.Node.terminate, harness.Node.kill):
             for node in nodes:
                 stop(node)
                 await_writes(writers)
                 node.start()
-                primary, *replicas = unsharded.await_settled(nodes)
+                primary, *replicas = defaults.await_settled(nodes)
         await_that(lambda: sentinels.ask(primary, "FAILOVER"))
         unsharded.await_primary(replicas)
         await_writes(writers)
-        primary, *replicas = unsharded.await_settled(nodes)
+        primary, *replicas = defaults.await_settled(nodes)
         primary.freeze()
         await_writes(writers)
         primary.process.send_signal(signal.SIGCONT)
-        unsharded.await_settled(nodes)
+        defaults.await_settled(nodes)
         await_writes(writers)
 
 
 @pytest.mark.extras
 def test_a_node_that_cannot_name_the_primary_is_skipped(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
-    nodes = sentinels.form(make_node)
-    alone = make_node(**unsharded.SETTINGS, **sentinels.ports()).start()
+    nodes = defaults.form_with_sentinels(make_node)
+    alone = defaults.make(make_node, **unsharded.SETTINGS, **sentinels.ports()).start()
     assert sentinels.hangs_up(alone, "PING")
     with writing("sentinel", "default", [sentinels.port(node) for node in (alone, *nodes)], tmp_path):
         pass
@@ -71,17 +76,25 @@ def test_a_node_that_cannot_name_the_primary_is_skipped(make_node: MakeNode, tmp
 
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
 @pytest.mark.extras
-def test_cluster_mode(fault: str, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("SKEIN_NODE", harness.BINARY)
-    with bench_failover.cluster(str(tmp_path), bench_failover.SETUPS["QUORUM-2"]) as nodes, writing(
-            "cluster", "tuned", [node.port for node in nodes], tmp_path) as writers:
+def test_cluster_mode(make_node: MakeNode, fault: str, tmp_path: pathlib.Path) -> None:
+    nodes = defaults.form(make_node, "PPP012")
+    with writing("cluster", "tuned", [node.port for node in nodes], tmp_path) as writers:
+        defaults.await_protected(nodes)
         getattr(nodes[0], fault)()
         await_writes(writers)
 
 
+@pytest.mark.extras
+def test_the_writers_notice_a_lost_write(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    node = defaults.make(make_node, cluster_bootstrap="yes").start()
+    with writing("cluster", "tuned", [node.port], tmp_path) as writers:
+        node.call("FLUSHALL")
+        await_that(lambda: all(writer.repeated for writer in writers))
+
+
 def proxied_writers(node: harness.Node) -> set[bytes]:
     """The IDs of the clients that write through the node's proxy-port."""
-    return set(re.findall(rb"(?m)^id=(\d+) .* laddr=\S+:%d .* cmd=set " % node.directives["proxy_port"],
+    return set(re.findall(rb"(?m)^id=(\d+) .* laddr=\S+:%d .* cmd=incr " % node.directives["proxy_port"],
                           node.call("CLIENT", "LIST")))
 
 
@@ -90,9 +103,10 @@ def proxied_writers(node: harness.Node) -> set[bytes]:
 @pytest.mark.slow
 def test_default_settings_behind_the_load_balancer(make_node: MakeNode, frozen: str, tmp_path: pathlib.Path) -> None:
     """The node timeout is longer than the test, so a client that has to wait for it fails the test."""
-    primary, _, bystander, _, entry = proxies.form(
-        lambda **directives: make_node(http_port=harness.free_port(), **directives), replica_of=[0, 1],
-        cluster_node_timeout=3_600_000, **proxies.QUORUM)
+    primary, _, bystander, _, entry = nodes = defaults.form_with_proxies(
+        lambda **directives: make_node(http_port=harness.free_port(), **directives), replica_of=[0, 1])
+    for node in nodes:
+        node.call("CONFIG", "SET", "cluster-node-timeout", 3_600_000)
     entries = [primary, bystander, entry]
     with balancing(entries, tmp_path) as port, contextlib.ExitStack() as stack:
         writers: list[Writer] = []

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 
 import pytest
 
+import defaults
 from conftest import skein_only
 from support import harness, migrations, proxies
 from support.waits import await_that
@@ -84,7 +85,7 @@ class Clients:
 @pytest.mark.extras
 def test_plain_clients_work_through_resharding_and_failovers(make_node: proxies.MakeNode,
                                                              tmp_path_factory: pytest.TempPathFactory) -> None:
-    nodes = proxies.form(make_node, replica_of=[0, 2], proxy_split_transactions="yes", **proxies.QUORUM)
+    nodes = defaults.form_with_proxies(make_node, replica_of=[0, 2], proxy_split_transactions="yes")
     with contextlib.ExitStack() as stack:
         clients = Clients([nodes[1], nodes[3]], tmp_path_factory.mktemp("one"), stack)
         assert clients.errors() == []
@@ -93,6 +94,7 @@ def test_plain_clients_work_through_resharding_and_failovers(make_node: proxies.
         assert clients.errors() == []
         proxies.fail_over(nodes[3], nodes)
         assert clients.errors() == []
+        defaults.await_protected(nodes)
         nodes[2].kill()
         await_that(lambda: nodes[4].info("replication")["role"] == "master")
         assert [error for error in clients.errors() if "INDOUBT" not in error] == []

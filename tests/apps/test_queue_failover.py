@@ -4,9 +4,10 @@ from typing import Callable
 
 import pytest
 
+import defaults
 import drivers
 from conftest import skein_only
-from support import clusters, harness
+from support import harness
 from support.harness import Node
 from support.replicas import linked, replication
 from support.waits import await_that
@@ -33,16 +34,10 @@ def succeeded_on(node: Node) -> set[int]:
     return set(drivers.run("js/bee_queue_drain.js", [node]))
 
 
-def test_no_acknowledged_job_is_lost_in_a_cluster(make_cluster: Callable[..., list[Node]],
-                                                  make_node: Callable[..., Node]) -> None:
-    directives = {"client_loops": 2, "storage_shards": 2, "appendonly": "yes", "write_commit": "replica"}
-    nodes = make_cluster(3, **directives)
-    primary, replica = harness.owner(nodes, "{jobs}"), make_node(**directives).start()
-    clusters.meet(replica, primary)
-    await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
-    await_that(lambda: linked(replica))
-    clusters.await_voters([*nodes, replica])
-    acknowledged = acknowledged_until_killed(primary)
+def test_no_acknowledged_job_is_lost_in_a_cluster(make_node: Callable[..., Node]) -> None:
+    *primaries, replica = nodes = defaults.form(make_node, "PPP" + str(harness.owner(range(3), "{jobs}")))
+    acknowledged = acknowledged_until_killed(harness.owner(primaries, "{jobs}"),
+                                             lambda: defaults.await_protected(nodes))
     await_that(lambda: replica.call("SET", "{jobs}:taken-over", "yes"), lambda: replica.log_text()[-3000:])
     assert acknowledged - succeeded_on(replica) == set()
 

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+import defaults
 import drivers
 from conftest import skein_only
 from support import harness, migrations, proxies, shared_state
@@ -17,7 +18,7 @@ from support.waits import await_that
 
 pytestmark = [skein_only, pytest.mark.slow, pytest.mark.extras]
 # LangChain.js writes each batch of documents in one transaction.
-SETTINGS = {"cluster_shared_state": "yes", "proxy_split_transactions": "yes"}
+SETTINGS = {"proxy_split_transactions": "yes"}
 
 
 @contextlib.contextmanager
@@ -46,20 +47,21 @@ def libraries(nodes: list[harness.Node], entry: harness.Node) -> Iterator[Callab
 
 
 def test_atomic_migrations_and_failovers(make_node: proxies.MakeNode) -> None:
-    nodes = proxies.form(make_node, replica_of=[0, 2], **SETTINGS, **proxies.QUORUM)
+    nodes = defaults.form_with_proxies(make_node, replica_of=[0, 2], **SETTINGS)
     with libraries(nodes, entry=nodes[1]) as errors:
         migrations.move(nodes[0], nodes[1], 0, 2000)
         migrations.move(nodes[1], nodes[2], 5461, 8000)
         assert errors() == []
         proxies.fail_over(nodes[3], nodes)
         assert errors() == []
+        defaults.await_protected(nodes)
         nodes[2].kill()
         await_that(lambda: nodes[4].info("replication")["role"] == "master")
         assert [error for error in errors() if not re.search("INDOUBT|TRYAGAIN|CLUSTERDOWN|Timeout limit", error)] == []
 
 
 def test_migrations_key_by_key(make_node: proxies.MakeNode) -> None:
-    source, target, entry = nodes = proxies.form(make_node, **SETTINGS)
+    source, target, entry = nodes = defaults.form_with_proxies(make_node, replica_of=[], **SETTINGS)
     with libraries(nodes, entry) as errors:
         keys = source.call("KEYS", "point:*")[:3] + source.call("KEYS", "doc:*")[:3]
         assert len(keys) == 6

@@ -7,6 +7,7 @@ import signal
 
 import pytest
 
+import defaults
 import drivers
 import job_queues
 from conftest import skein_only
@@ -28,7 +29,7 @@ def await_all_write(primary: harness.Node) -> None:
 
 @pytest.mark.extras
 def test_clients_follow_failovers(make_node: MakeNode) -> None:
-    nodes = sentinels.form(make_node)
+    nodes = defaults.form_with_sentinels(make_node)
     sentinels.require_password(nodes, "secret")
     with contextlib.ExitStack() as running:
         for driver in ("python/sentinel_counter.py", "ruby/sentinel_counter.rb", "js/sentinel_counter.js"):
@@ -36,7 +37,7 @@ def test_clients_follow_failovers(make_node: MakeNode) -> None:
         await_all_write(nodes[0])
         nodes[1].call("CLUSTER", "FAILOVER")
         await_all_write(unsharded.await_primary(nodes[1:]))
-        primary, *replicas = unsharded.await_settled(nodes)
+        primary, *replicas = defaults.await_settled(nodes)
         primary.kill()
         await_all_write(unsharded.await_primary(replicas))
 
@@ -44,7 +45,7 @@ def test_clients_follow_failovers(make_node: MakeNode) -> None:
 @pytest.mark.extras
 def test_what_job_queues_do_with_indoubt(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     """The table in docs/sentinel.md. Both the push and the pop that it serves are in doubt."""
-    primary, *replicas = nodes = sentinels.form(make_node)
+    primary, *replicas = nodes = defaults.form_with_sentinels(make_node)
     addresses = [("127.0.0.1", sentinels.port(node)) for node in nodes]
     with concurrent.futures.ThreadPoolExecutor() as pool, contextlib.ExitStack() as running:
         sidekiq, rq, celery = applications = [

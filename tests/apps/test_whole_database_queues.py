@@ -7,6 +7,7 @@ import threading
 
 import pytest
 
+import defaults
 import resp
 from conftest import skein_only
 from load_balancer import await_ready, balancing
@@ -62,9 +63,7 @@ class Cache:
 
 def await_healthy(nodes: list[harness.Node]) -> None:
     clusters.await_whole(nodes)
-    for copies in zip(nodes[:3], nodes[3:]):
-        quorum.await_in_sync(*copies)
-        quorum.await_verified(*(node for node in copies if node.info("replication")["role"] == "slave"))
+    defaults.await_protected(nodes)
     await_ready(nodes)
 
 
@@ -76,8 +75,8 @@ def await_holders(nodes: list[harness.Node], shard: int) -> None:
 
 def test_queues_work_through_a_migration_a_failover_and_a_rolling_restart(make_node: proxies.MakeNode,
                                                                           tmp_path: pathlib.Path) -> None:
-    nodes = proxies.form(lambda **directives: make_node(http_port=harness.free_port(), **directives),
-                         replica_of=[0, 1, 2], cluster_databases=1, **proxies.QUORUM)
+    nodes = defaults.form_with_proxies(lambda **directives: make_node(http_port=harness.free_port(), **directives),
+                                       replica_of=[0, 1, 2], cluster_databases=1)
     source, target, successor = nodes[1], nodes[2], nodes[5]
     whole_access.make_whole(nodes[0])
     with balancing(nodes, tmp_path) as port, contextlib.ExitStack() as stack:

@@ -19,10 +19,10 @@ const report = (error) => console.error(String(error));
 function replaceOnError(open, close) {
   let opening = null;
   return {
-    async set(key, value) {
+    async incr(key) {
       try {
         opening ??= open();
-        await (await opening).set(key, value);
+        return await (await opening).incr(key);
       } catch (error) {
         opening.then(close).catch(() => {});
         opening = null;
@@ -78,7 +78,7 @@ const clients = {
 async function main() {
   const client = await clients[`${library} ${mode}`]();
   for (;;) {
-    await client.set('b', 'b').then(() => console.log('written'), report);
+    await client.incr(`{b}${process.pid}`).then((count) => console.log(`written ${count}`), report);
     await pause(50);
   }
 }

@@ -27,8 +27,8 @@ $client = null;
 while (true) {
     try {
         $client ??= connect($library, $mode, $tuned, array_slice($argv, 4));
-        if ($client->set('b', 'b')) {
-            echo "written\n";
+        if ($count = $client->incr('{b}' . getmypid())) {
+            echo "written $count\n";
         }
     } catch (Predis\PredisException | RedisClusterException | RedisException $error) {
         fwrite(STDERR, get_class($error) . ': ' . $error->getMessage() . "\n");

@@ -1,5 +1,6 @@
 """redis-py as a writer; see ops/benchmarks/library_writers.py."""
 
+import os
 import sys
 import time
 from typing import Any
@@ -27,8 +28,7 @@ client = None
 while True:
     try:
         client = client or connect()
-        client.set("b", "b")
-        print("written", flush=True)
+        print("written", client.incr("{b}%d" % os.getpid()), flush=True)
     except (redis.RedisError, redis.exceptions.RedisClusterException) as error:
         print(repr(error), file=sys.stderr)
         if tuned and mode == "cluster":  # Version 4.3 cannot reload the slot map once its first address has failed.

@@ -11,8 +11,7 @@ $stdout.sync = true
 loop do
   begin
     client ||= Redis.new(options)
-    client.set('b', 'b')
-    puts 'written'
+    puts "written #{client.incr("{b}#{Process.pid}")}"
   rescue Redis::BaseError => e
     warn e.inspect
     if tuned && mode == 'cluster' # It reloads the slot map only if a connection is refused.
