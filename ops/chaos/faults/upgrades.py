@@ -79,7 +79,7 @@ def _rewrite(scene: Scene, node: Node) -> None:
     await_true(done, scene.fleet.patience, "%s does not finish its rewrite" % node)
 
 
-def _change_version(scene: Scene, binary: str) -> str:
+def change_version(scene: Scene, binary: str) -> str:
     for primary in scene.roles:
         scene.ballast.fill_anywhere(primary, BALLAST)
     for node in scene.fleet.data_nodes:  # The other version is to read base files as well as log records.
@@ -98,15 +98,15 @@ def _change_version(scene: Scene, binary: str) -> str:
 @fault(*UPGRADE)
 def upgrade(scene: Scene) -> str:
     """Replaces the binary of --upgrade-from node by node, with failovers and slot migrations; once per run."""
-    return "upgraded, " + _change_version(scene, local(scene.fleet.nodes[0]).setup.binary)
+    return "upgraded, " + change_version(scene, local(scene.fleet.nodes[0]).setup.binary)
 
 
 @fault(*UPGRADE, Need.SKEIN)
 def rollback(scene: Scene) -> str:
     """Returns to the binary of --upgrade-from in the same way, and upgrades again."""
     setup = local(scene.fleet.nodes[0]).setup
-    back = _change_version(scene, setup.first_binary)
-    return "rolled back, %s; upgraded again, %s" % (back, _change_version(scene, setup.binary))
+    back = change_version(scene, setup.first_binary)
+    return "rolled back, %s; upgraded again, %s" % (back, change_version(scene, setup.binary))
 
 
 @fault(Need.STOP, Need.LOG)

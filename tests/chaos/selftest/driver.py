@@ -8,6 +8,7 @@ from typing import Iterator, Sequence
 
 import options
 from fleet import Fleet
+from needs import Need
 from targets import local
 from undo import Undo
 
@@ -51,9 +52,10 @@ def rounds(folder: pathlib.Path, line: str, code: int) -> str:
 
 
 @contextlib.contextmanager
-def local_fleet(folder: pathlib.Path, *words: str) -> Iterator[Fleet]:
+def local_fleet(folder: pathlib.Path, *words: str, wanted: Sequence[Need] = ()) -> Iterator[Fleet]:
     undo = Undo([])
+    arguments = [*words] if "--defaults" in words else ["--shards=1", *words]
     try:
-        yield local.open_fleet(options.parse(["--shards=1", *words]), folder, set(), undo)
+        yield local.open_fleet(options.parse(arguments), folder, set(wanted), undo)
     finally:
         undo.run()
