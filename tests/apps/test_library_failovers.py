@@ -86,15 +86,15 @@ def test_cluster_mode(make_node: MakeNode, fault: str, tmp_path: pathlib.Path) -
 
 @pytest.mark.extras
 def test_the_writers_notice_a_lost_write(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
-    node = defaults.make(make_node, cluster_bootstrap="yes").start()
-    with writing("cluster", "tuned", [node.port], tmp_path) as writers:
-        node.call("FLUSHALL")
+    nodes = defaults.form(make_node, "PPP")
+    with writing("cluster", "tuned", [node.port for node in nodes], tmp_path) as writers:
+        nodes[0].call("FLUSHALL")
         await_that(lambda: all(writer.repeated for writer in writers))
 
 
 def proxied_writers(node: harness.Node) -> set[bytes]:
     """The IDs of the clients that write through the node's proxy-port."""
-    return set(re.findall(rb"(?m)^id=(\d+) .* laddr=\S+:%d .* cmd=incr " % node.directives["proxy_port"],
+    return set(re.findall(rb"(?m)^id=(\d+) .* laddr=\S+:%d .* cmd=incr(?:by)? " % node.directives["proxy_port"],
                           node.call("CLIENT", "LIST")))
 
 
