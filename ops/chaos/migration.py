@@ -27,14 +27,14 @@ class Migration(abc.ABC):
     def __init__(self, fleet: Fleet, slots: set[int], source_slot: int, target_slot: int) -> None:
         self.fleet, self.slots = fleet, slots
         self._groups = source_slot, target_slot
-        self._locate()
+        self.locate()
 
     def back(self, way: "type[Migration] | None" = None) -> "Migration":
         return (way or type(self))(self.fleet, self.slots, *reversed(self._groups))
 
     def complete(self) -> float:
         """Moves all slots that have not arrived, in a healthy cluster. Returns the seconds that the servers took."""
-        self._locate()
+        self.locate()
         began = time.monotonic()
         if self.slots <= self.target.slots():
             return 0
@@ -45,7 +45,7 @@ class Migration(abc.ABC):
         outcome = self.finish()
         took = time.monotonic() - began
         self.fleet.await_well()
-        self._locate()
+        self.locate()
         if missing := self.slots - self.target.slots():
             raise Unexpected("slots %s do not move from %s to %s: %s" % (
                 in_words(missing), self.source, self.target, outcome))
@@ -67,7 +67,8 @@ class Migration(abc.ABC):
     def settle(self) -> str:
         """After a fault, with all nodes back: until no slot is on its way. Returns the outcome."""
 
-    def _locate(self) -> None:
+    def locate(self) -> None:
+        """Finds the current primaries of both groups."""
         def found() -> bool:
             owners = self.fleet.owners()
             if not owners.keys() >= set(self._groups):
@@ -159,7 +160,7 @@ class KeyByKey(Migration):
 
     def settle(self) -> str:
         if self._open is not None:
-            self._locate()
+            self.locate()
             self._move(self._open)
         self.fleet.await_well()
         return "the open slot was finished"

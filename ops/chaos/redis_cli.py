@@ -44,7 +44,7 @@ class Reshard(Migration):
             return "not begun"
         outcome = self._wait() or "redis-cli succeeded"
         self.fleet.await_well()
-        self._locate()
+        self.locate()
         if any(node.myself().open_slots for node in self.fleet.nodes):
             if failure := self._run("fix"):
                 raise Unexpected("in a healthy cluster, " + failure)

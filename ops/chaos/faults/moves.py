@@ -113,6 +113,8 @@ def during_move(scene: Scene, strike: Callable[[Node, Node], str], by_cli: bool 
         seconds = complete(scene, out)
         await_placement(scene, out)
         before()
+        scene.roles = scene.fleet.roles()  # A busy machine may have caused a failover.
+        back.locate()
         scene.note("begin to move them back")
         back.begin()
         state = back.advance(share, seconds)
