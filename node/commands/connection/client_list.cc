@@ -42,6 +42,13 @@ std::string Flags(const ClientState& c, bool paused) {
   return flags;
 }
 
+// Client libraries split a line at its spaces, and the user that other nodes log in as has one in its name.
+std::string WithoutSpaces(std::string_view name) {
+  std::string word(name);
+  std::replace(word.begin(), word.end(), ' ', '-');
+  return word;
+}
+
 // Its line, without the end. Fields of features that do not exist here keep the value that says so.
 std::string Line(const ListedClient& c) {
   return fmt::format(
@@ -50,8 +57,8 @@ std::string Line(const ListedClient& c) {
       "user={} redir={} resp={} lib-name={} lib-ver={} tot-net-in={} tot-net-out={} tot-cmds={} capa={}",
       c.id, c.addr, c.laddr, c.fd, c.name, c.age, c.idle, c.flags, c.db, c.channels, c.patterns, c.shard_channels,
       c.queued, c.watched_keys, c.query_used, c.query_free, c.queued_memory, c.output, c.output, c.memory,
-      c.output == 0 ? "r" : "rw", c.command.empty() ? "NULL" : c.command, c.user, c.redirect, c.resp, c.lib_name,
-      c.lib_ver, c.net_in, c.net_out, c.commands, c.capabilities);
+      c.output == 0 ? "r" : "rw", c.command.empty() ? "NULL" : c.command, WithoutSpaces(c.user), c.redirect, c.resp,
+      c.lib_name, c.lib_ver, c.net_in, c.net_out, c.commands, c.capabilities);
 }
 
 int64_t SecondsSince(int64_t mono_ms, int64_t now_ms) { return std::max<int64_t>(0, now_ms - mono_ms) / 1000; }
