@@ -49,7 +49,7 @@ class Fleet:
         self.node_timeout = int(nodes[0].setting("cluster-node-timeout") or timeout_ms) / 1000  # seconds
         self.timeout = self.node_timeout  # Faults and deadlines are multiples of it. --defaults shortens it.
         self.patience = max(90.0, 10 * self.timeout)  # seconds that recovery may take
-        self.quorum = self.all_in_quorum_mode()
+        self.read_modes()
         self.unsharded = nodes[0].cluster_info().get("cluster_sharding") == "no"
         self.proxy_port = 0  # if set, clients send their commands to this port of any node
         self.links_churn = False  # among so many links that are made anew, one is always on its way
@@ -103,8 +103,10 @@ class Fleet:
     def all_set(self, directive: str, value: str) -> bool:
         return all(node.setting(directive) == value for node in self.data_nodes)
 
-    def all_in_quorum_mode(self) -> bool:
-        return all(node.setting("write-commit") in QUORUM_MODES for node in self.data_nodes)
+    def read_modes(self) -> None:
+        """During an upgrade, only some nodes may have a quorum mode. They wait for the others."""
+        wishes = [node.setting("write-commit") in QUORUM_MODES for node in self.data_nodes]
+        self.quorum, self._modes_differ = all(wishes), any(wishes) and not all(wishes)
 
     def others(self, *nodes: Node) -> list[Node]:
         return [node for node in self.nodes if node not in nodes]
@@ -154,6 +156,8 @@ class Fleet:
             if (view[node.id].ranges and "min_slaves_good_slaves" in flow
                     and int(flow["min_slaves_good_slaves"]) < int(node.setting("min-replicas-to-write") or 0)):
                 return "%s has too few replicas to accept writes" % node
+            if self._modes_differ and info.get("cluster_quorum_state") == "starting":
+                continue
             if why := why_not_in_sync(info, view[node.id], view, self.quorum):
                 return "%s: %s" % (node, why)
         return ""

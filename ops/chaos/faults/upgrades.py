@@ -30,7 +30,7 @@ def roll(scene: Scene, nodes: Sequence[Node], binary: str = "") -> float:
         if binary:
             local(node).binary = binary
         scene.start(node)
-        scene.fleet.quorum = scene.fleet.all_in_quorum_mode()  # The default depends on the version.
+        scene.fleet.read_modes()  # The default depends on the version.
         worst = max(worst, scene.fleet.await_well())
     scene.roles = scene.fleet.roles()
     return worst

@@ -101,7 +101,7 @@ def pause_a_replica_of_the_previous_release(scene: Scene) -> str:
     upgrades.roll(scene, fleet.others(replica), local(primary).setup.binary)
     fleet.promote(primary)
     fleet.await_well()
-    assert states(fleet) == {("1", "off", "no"), ("0", "off", "no")}
+    assert states(fleet) == {("1", "starting", "no"), ("0", "off", "no")}
     with scene.frozen(replica):
         local(replica).await_frozen()
         assert primary.call("INCR", "{%s}alone" % tags_of(primary)[0]) == 1
