@@ -17,6 +17,7 @@ from fleet import Fleet
 from needs import Need
 from record import Run
 from scene import Scene
+from support.logins import SECRET
 from targets.local_node import local
 from trials import Trials
 
@@ -89,7 +90,7 @@ def run_with_defaults(folder: pathlib.Path, fault: Fault, *layout: str) -> None:
         assert trial.verdict and trial.verdict.acknowledged and not trial.verdict.lost
 
 
-@pytest.mark.parametrize("layout", ["--replicas=1", "--replicas=0", "--unsharded", "--set=cluster-secret=" + "x" * 32],
+@pytest.mark.parametrize("layout", ["--replicas=1", "--replicas=0", "--unsharded", "--set=cluster-secret=" + SECRET],
                          ids=["replicas", "files-only", "unsharded", "secret"])
 def test_default_settings_lose_no_write(layout: str, tmp_path: pathlib.Path) -> None:
     """Without replicas, only the files carry the data from one release to the other."""
