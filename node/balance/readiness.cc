@@ -29,7 +29,7 @@ std::string_view WhyReplicaWaits(const bus::Topology& cluster, const Replication
     if (state.was_linked ? IsRunning(primary) : !IsSuspected(primary))
       return "the node is not connected to its primary";
   }
-  return MayBeElected(cluster, me) ? "" : "the node is not an in-sync copy yet";
+  return state.never_in_sync || MayBeElected(cluster, me) ? "" : "the node is not an in-sync copy yet";
 }
 
 // It cannot tell which node it was started for, so it answers for every shard.

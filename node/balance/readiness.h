@@ -11,9 +11,10 @@
 namespace skein::node {
 
 struct ReplicationState {
-  bool has_data = false;    // it follows a primary and has a complete copy
-  bool linked = false;      // every storage shard is connected to that primary
-  bool was_linked = false;  // at some time since the process started
+  bool has_data = false;       // it follows a primary and has a complete copy
+  bool linked = false;         // every storage shard is connected to that primary
+  bool was_linked = false;     // at some time since the process started
+  bool never_in_sync = false;  // its primary does not wait for it, because it is never promoted
   // cluster-replicas, if this node automatically becomes the replica of a primary that has too few.
   std::optional<uint32_t> fills_up_to;
 };

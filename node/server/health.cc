@@ -43,6 +43,7 @@ absl::Status CheckReadiness(const ReadinessInput& node, const Config& config) {
   }
   ReplicationState state = node.replication;
   if (config.cluster_primaries != 0 && !node.loaded_keys) state.fills_up_to = config.cluster_replicas;
+  state.never_in_sync = ModeOf(config).unattended && cluster->me().no_failover;
   const std::string_view why = WhyNotSynchronized(*cluster, state);
   return why.empty() ? absl::OkStatus() : absl::UnavailableError(std::string(why));
 }

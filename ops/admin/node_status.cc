@@ -41,6 +41,7 @@ absl::Status CountLinks(Connection& connection, NodeStatus* node) {
 void AdoptRole(const Node& listed, NodeStatus* node) {
   node->primary = listed.is_primary();
   node->witness = listed.witness;
+  node->no_failover = listed.no_failover;
   node->primary_id = listed.primary_id;
   node->slots = listed.slots;
 }

@@ -30,6 +30,7 @@ struct NodeStatus {
   bool unsharded = false;
   bool primary = false;
   bool witness = false;  // also counts as a primary
+  bool no_failover = false;
   std::string primary_id;
   bool following = false;  // a replica whose link is up
   int64_t offset = 0;
@@ -57,6 +58,8 @@ struct NodeStatus {
   bool standby_following = false;
 
   bool up() const { return state == State::kUp; }
+  // With write-commit in-sync, a replica that is never promoted does not become an in-sync copy.
+  bool awaits_admission() const { return out_of_sync && !(unattended && no_failover); }
 };
 
 // Asks several nodes at a time. The results are in the order of `addresses`.

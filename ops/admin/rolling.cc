@@ -13,7 +13,7 @@ std::string WhyUnhealthy(const NodeStatus& node) {
   if (!node.up()) return "cannot be checked: " + Message(node.error);
   if (!node.stopped.empty()) return "has stopped serving: " + node.stopped;
   if (node.cluster_state != "ok") return "reports cluster_state:" + node.cluster_state;
-  if (node.out_of_sync || (!node.primary && !node.following)) return "is not synchronized with its primary";
+  if (node.awaits_admission() || (!node.primary && !node.following)) return "is not synchronized with its primary";
   return "";
 }
 

@@ -138,7 +138,7 @@ Health HealthOf(const NodeStatus& node, const NodeStatuses& nodes) {
   const auto running = std::ranges::count_if(nodes, &NodeStatus::up);
   if (!node.id.empty() && node.links_out + 1 < running) return {"linking", Style::kYellow};
   if (!node.primary && !node.following) return {"not following", Style::kYellow};
-  if (node.out_of_sync) return {"not in sync", Style::kYellow};
+  if (node.awaits_admission()) return {"not in sync", Style::kYellow};
   if (node.clients_failing) return {"clients are failing", Style::kRed};
   if (node.slow_commits) return {"slow commits", Style::kRed};
   return {"ok", Style::kGreen};

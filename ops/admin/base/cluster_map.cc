@@ -47,6 +47,7 @@ bool AddNode(std::string_view line, const Address& asked, std::vector<Node>* nod
   if (words[kPrimaryColumn] != "-") node.primary_id = words[kPrimaryColumn];
   node.myself = flagged("myself");
   node.witness = flagged("witness");
+  node.no_failover = flagged("nofailover");
   node.failed = flagged("fail") || flagged("noaddr");
   for (size_t i = kFirstSlotColumn; i < words.size(); ++i) {
     if (words[i].starts_with('[')) {

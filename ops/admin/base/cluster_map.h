@@ -29,11 +29,12 @@ struct Node {
   std::string hostname;    // empty unless announced
   std::string primary_id;  // empty for a primary
   Slots slots;
-  Slots migrating;       // key by key; known only of `myself`
-  Slots importing;       // likewise
-  bool myself = false;   // the node that was asked
-  bool failed = false;   // flagged fail or noaddr
-  bool witness = false;  // cluster-witness: a primary that never has slots
+  Slots migrating;           // key by key; known only of `myself`
+  Slots importing;           // likewise
+  bool myself = false;       // the node that was asked
+  bool failed = false;       // flagged fail or noaddr
+  bool witness = false;      // cluster-witness: a primary that never has slots
+  bool no_failover = false;  // cluster-replica-no-failover
 
   bool open_slots() const { return migrating.any() || importing.any(); }
   bool is_primary() const { return primary_id.empty(); }

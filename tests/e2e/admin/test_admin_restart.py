@@ -91,6 +91,14 @@ def test_all_shards_take_writes_while_a_batch_is_down(make_node: MakeNode, mode:
     assert len(rounds[0]) == 1 and len(rounds) < len(nodes), rounds
 
 
+def test_a_replica_that_is_never_promoted_does_not_hold_up_a_restart(make_node: MakeNode) -> None:
+    primary, replica, distant = nodes = quorum.form(make_node, 1, 2, 0, write_commit="default", **SETTINGS)
+    distant.directives["cluster_replica_no_failover"] = "yes"
+    distant.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    quorum.await_in_sync(primary, replica)
+    assert sorted(sum(restart(nodes, lambda: None), [])) == sorted(map(at, nodes))
+
+
 def test_a_zone_restarts_within_the_batch_size(make_node: MakeNode) -> None:
     nodes = stops.form(make_node, "replica", "PPP012", "123444", **SETTINGS)
     for node in nodes:

@@ -341,6 +341,7 @@ def test_a_replica_that_is_never_promoted_is_awaited_only_if_needed(make_node: M
     await_in_sync(primary)
     assert {finding[b"code"] for finding in doctor.findings(primary)} & {
         b"failover-disabled", b"replica-not-in-sync", b"one-in-sync-copy"} == {b"failover-disabled"}
+    await_that(lambda: not doctor.findings(replica, "not-ready"))
     replica.freeze()
     write(primary, "last")
     replica.process.send_signal(signal.SIGCONT)
