@@ -2,7 +2,8 @@
 //
 // A process that has caught up with its primary holds every write that is acknowledged for as long as it stays in sync.
 // If it is elected, whatever other copies have beyond its logs was therefore never acknowledged. A copy that has
-// restarted cannot claim that, because its files may have been damaged unnoticed, so this state is not saved.
+// restarted cannot claim that, because its files may have been damaged unnoticed, so this state is not saved. It needs
+// a second in-sync copy that has nothing more.
 // A primary that is elected again after a restart can still repeat what it announced about its previous election, if
 // its logs reach that election. Such an announcement keeps its earlier term, and covers only older records.
 #ifndef SKEIN_BUS_QUORUM_WIRING_INTACT_TRACKER_H_
@@ -26,6 +27,10 @@ class IntactTracker {
   // Call when this replica has caught up with the primary of the newest configuration. `primary` is null if that node
   // is unknown.
   void OnVerified(const Node* primary);
+  // Call when this member has all records of another intact member. Each acknowledged write had reached both.
+  void OnCorroborated() {
+    if (own_.from.empty()) own_ = {.from = ends_};
+  }
 
   // What this node announces when it is promoted. `saved` is its last announcement.
   IntactHistory Announcement(const IntactHistory& saved) const;

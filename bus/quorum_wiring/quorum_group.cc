@@ -157,6 +157,9 @@ void QuorumGroup::CheckCopy(const quorum::Configuration& configuration, bool cut
   if (check_.verdict() == quorum::CopyCheck::Verdict::kVerified) {
     intact_.OnVerified(parts_.table->Find(configuration.primary));
     ConcludeRestore(RestoreRole::kReplica);
+  } else if (check_.may_stand() && configuration.HasMember(self()) &&
+             std::ranges::any_of(configuration.members, [&](const quorum::Member& m) { return check_.HasAllOf(m); })) {
+    intact_.OnCorroborated();
   }
   if (lost || !lost_copy()) return;
   parts_.out->Note(EventKind::kQuorum,

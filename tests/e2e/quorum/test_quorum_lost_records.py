@@ -63,6 +63,23 @@ def test_a_restart_of_both_copies_after_an_election_loses_nothing(make_node: Mak
     assert lost_records(primary.start()) == 0
 
 
+@pytest.mark.parametrize("mode", ["default", "quorum"])
+def test_a_crash_of_all_copies_loses_nothing_if_two_of_them_agree(make_node: MakeNode, mode: str) -> None:
+    primary, *replicas = form(make_node, 1, 2, write_commit=mode, **PATIENT)
+    for replica in replicas:
+        replica.kill()
+        replica.directives.update(cluster_node_timeout=2000, cluster_quorum_timeout=400)
+    with primary.client() as writer:
+        writer.send("SET", "b", "dropped-value")
+        await_logged(primary)
+        primary.kill()
+    for replica in replicas:
+        replica.start()
+    await_that(lambda: any(replication(replica)["role"] == "master" for replica in replicas), lambda: logs(replicas))
+    await_writable(next(replica for replica in replicas if replication(replica)["role"] == "master"))
+    assert lost_records(primary.start()) == 0
+
+
 def test_a_primary_knows_what_it_has_not_acknowledged_whoever_replaces_it(make_node: MakeNode) -> None:
     """After a takeover, as after a restart, the new primary cannot tell that it has every acknowledged write."""
     first, second, _ = form(make_node, 1, 1, 1, **PATIENT)
