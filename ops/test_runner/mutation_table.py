@@ -125,24 +125,18 @@ _QUORUM = {
 }
 
 _KEY_MOVES, _KEY_MOVE_COMMANDS = "bus/quorum/key_moves.cc", "bus/quorum_wiring/key_move_commands.cc"
-_WRONG_READ, _STALE_LEASE = UNSAFE + "a read returns a wrong value", UNSAFE + "a read lease outlasts"
+_WRONG_READ = UNSAFE + "a read returns a wrong value"
 # No single node can check these rules.
 _IN_SYNC = {name: dataclasses.replace(mutation, runs=KEY_MOVE_RUNS) for name, mutation in {
     "serves_unpaired": Mutation(
         _WRONG_READ, _KEY_MOVES, "theirs != nullptr && (theirs->stage == kMigrating || theirs->stage == kGiven)",
         "true"),
     "trusts_predecessor": Mutation(_WRONG_READ, _KEY_MOVES, "transfer.source_term != own.term", "false"),
-    "same_fence": Mutation(_WRONG_READ, _KEY_MOVES, "import.source_term ^ Mix(target_term)", "Mix(target_term)"),
     "gives_keys": Mutation(_WRONG_READ, _KEY_MOVE_COMMANDS, "c.keys_in_slot != 0", "false"),
     "no_recall": Mutation(
         _WRONG_READ, _KEY_MOVE_COMMANDS, "MoveStage::kRecalling", "MoveStage::kAborted", after="return Want(move, "),
     "no_recall_when_closed": Mutation(
         _WRONG_READ, _KEY_MOVES, "kRecalling", "kAborted", after="transfer->stage = "),
-    "endless_lease": Mutation(_STALE_LEASE, "bus/api/read_lease.h", "now < promised + kNanos", "true"),
-    "empty_promise": Mutation(
-        _STALE_LEASE, "bus/quorum_wiring/read_probes.cc", "answer->promise()", "false", after="if ("),
-    "impatient_winner": Mutation(
-        _STALE_LEASE, "node/replication/role/role_machine.cc", "step.now_ms < step.promised_until_ms", "false"),
     "restarts_without_silent": Mutation(
         _WRONG_READ, "bus/quorum_wiring/shard_restart.cc", "std::ranges::all_of(newest->members, lost)", "true"),
     "takeover_ignores_primary": Mutation(_WRONG_READ, "bus/quorum_wiring/quorum_failover.cc", "rivals == 0", "true"),

@@ -239,8 +239,7 @@ bool QuorumPlane::CheckLease(int n) {
   // Clients would notice this only if the successor had also removed this node by then.
   for (const auto& progress : node.awaited) {
     if (const int other = world_.Find(progress->node_id); other >= 0 && !following(other))
-      world_.Broken(absl::StrCat(kUnsafe, "a read lease outlasts its term: node ", n, " has one although node ", other,
-                                 " is a primary"));
+      world_.Broken(absl::StrCat(kUnsafe, "node ", n, " has a read lease although node ", other, " is a primary"));
   }
   return true;
 }

@@ -42,8 +42,7 @@ std::string ForceFailoverUnderLease(QuorumPlant plant, const std::function<void(
 
 void ExpectPromiseNeeded(const std::function<void(QuorumCluster&)>& before_reads) {
   EXPECT_EQ(ForceFailoverUnderLease(QuorumPlant::kNone, before_reads), "");
-  EXPECT_NE(ForceFailoverUnderLease(QuorumPlant::kNoPromise, before_reads).find("a read lease outlasts"),
-            std::string::npos);
+  EXPECT_NE(ForceFailoverUnderLease(QuorumPlant::kNoPromise, before_reads).find("has a read lease"), std::string::npos);
 }
 
 TEST(ReadLease, AWinnerWaitsForThePromiseThatItGaveOnAFlow) {
