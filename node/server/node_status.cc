@@ -268,7 +268,10 @@ absl::Status StatusReporter::CheckReady() const {
     const LocalCopy& copy = replication_->copy();
     input.lacks_shared_state = node_->catalog()->report().joining;
     input.loaded_keys = startup_->loaded_keys();
-    input.replication = {replication_->following() && !copy.loading(), copy.linked(), copy.was_linked(), std::nullopt};
+    input.replication = {.has_data = replication_->following() && !copy.loading(),
+                         .linked = copy.linked(),
+                         .was_linked = copy.was_linked(),
+                         .fills_up_to = std::nullopt};
   }
   return CheckReadiness(input, *config);
 }
