@@ -9,6 +9,10 @@ void SnapshotRestore::OnReport(const CopyReport& report, bool may_lead) {
   loaded_ = report.loaded;
   may_lead_ = may_lead && saved_term_ != 0;
   as_loaded_ = loaded_ != nullptr && !report.logs.empty() && OffsetOf(report.logs) == loaded_->offset;
+  const auto is_older = [](const LogTip& write, const LogTip& log) {
+    return write.end == 0 || write.epoch != log.epoch;
+  };
+  has_served_ = was_primary_ && as_loaded_ && !std::ranges::equal(loaded_->last_writes, report.logs, is_older);
 }
 
 void SnapshotRestore::OnAnswer(const CopyState& state) {
@@ -38,7 +42,7 @@ void SnapshotRestore::Tend(const Configuration& newest, const Member& self, cons
 }
 
 uint64_t SnapshotRestore::ChooseRestorer(const CopyCheck& check) const {
-  if (!as_loaded_ || resumed_ || check.verdict() != CopyCheck::Verdict::kBest) return 0;
+  if (!as_loaded_ || resumed_ || has_served_ || check.verdict() != CopyCheck::Verdict::kBest) return 0;
   const auto reaches = [](const LogTip& log, const LogTip& write) {
     return std::pair(log.epoch, log.end) >= std::pair(write.epoch, write.end);
   };

@@ -3,7 +3,8 @@
 // The file replaces the AOF that the node had closed, as on a single server. It may replace the shard's data as well if
 // no write has been acknowledged since then, and the shard has no running primary. Only the primary of the newest
 // configuration knows both. It restores its own file if it has stopped in this term. If it has restarted with an intact
-// copy instead, it gives way to a node whose AOF had all its writes, such as the primary that handed over to it.
+// copy instead, and has taken no write since its promotion, it gives way to a node whose AOF had all its writes.
+// That is the primary that handed over to it.
 //
 // The restoring node proposes itself as the only member. Any election in the meantime makes that proposal fail.
 #ifndef SKEIN_BUS_QUORUM_SNAPSHOT_RESTORE_H_
@@ -21,7 +22,10 @@ namespace skein::bus::quorum {
 class SnapshotRestore {
  public:
   // Call once, if the node's group was governed when the node stopped.
-  void OnLoad(uint64_t term) { saved_term_ = term; }
+  void OnLoad(uint64_t term, bool was_primary) {
+    saved_term_ = term;
+    was_primary_ = was_primary;
+  }
   // `may_lead`: the node's settings allow it to restore its shard.
   void OnReport(const CopyReport& report, bool may_lead);
   void OnAnswer(const CopyState& state);
@@ -52,7 +56,8 @@ class SnapshotRestore {
 
   uint64_t saved_term_ = 0;
   std::shared_ptr<const LoadedCopy> loaded_;
-  bool may_lead_ = false;
+  bool may_lead_ = false, was_primary_ = false;
+  bool has_served_ = false;        // The logs have writes that this node has taken in its last reign.
   bool as_loaded_ = false;         // The logs are whole, and have not changed since `loaded_`.
   bool outranked_ = false;         // A peer has longer logs.
   bool resumed_ = false;           // The shard has had a running primary since this node's AOF was closed.

@@ -23,8 +23,10 @@ bool HasAnsweringNode(const NodeTable& table, const NodeId& group) {
                              [&](const auto& n) { return n->record().shard_id == group && IsAnswering(*n); });
 }
 
-// A running node of a shard with slots that has no majority without `voter`, or null.
-const Node* NeedsVoteOf(const NodeTable& table, const quorum::Acceptor& groups, const Node& voter) {
+// A running node of a shard with slots that has no majority without `voter`, or null. With `restored_count`, the
+// voters that have yet to be admitted count too.
+const Node* NeedsVoteOf(const NodeTable& table, const quorum::Acceptor& groups, const Node& voter,
+                        bool restored_count) {
   const auto in_force = [&](const Node& node) {
     const quorum::ConfigurationPtr c = groups.Newest(node.record().shard_id);
     return c != nullptr && !c->ended && !c->slots.empty() ? c : nullptr;
@@ -37,7 +39,8 @@ const Node* NeedsVoteOf(const NodeTable& table, const quorum::Acceptor& groups, 
     if (c == nullptr || !c->HasVoter(voter.id()) || !IsAnswering(*node)) continue;
     const auto remains = [&](const NodeId& id) {
       const Node* const other = table.Find(id);
-      return other != nullptr && other != &voter && IsAnswering(*other) && c->Admits(other->record().voter_token);
+      return other != nullptr && other != &voter && IsAnswering(*other) &&
+             (restored_count || c->Admits(other->record().voter_token));
     };
     if (2 * std::ranges::count_if(c->voters, remains) <= std::ssize(c->voters)) return node.get();
   }
@@ -51,6 +54,10 @@ bool QuorumCommands::GovernsOwnerOf(uint16_t slot) const {
   return owner != nullptr && Governed(*groups_, owner->record().shard_id);
 }
 
+SlotSet QuorumCommands::OwnSlots() const {
+  return group_->governed() ? own_->slots().claimed() | ToSet(group_->newest()->slots) : own_->slots().claimed();
+}
+
 bool QuorumCommands::RefuseOrPostpone(const OperatorEvent& event) {
   Obstacle obstacle = FindObstacle(event.command);
   const auto* const reset = std::get_if<ResetCommand>(&event.command);
@@ -59,7 +66,7 @@ bool QuorumCommands::RefuseOrPostpone(const OperatorEvent& event) {
     obstacle = FindObstacle(event.command);
   }
   if (obstacle.wait_ms != 0) {
-    postponed_.push_back({event, clock_.now()});
+    postponed_.push_back({event, clock_.now(), ToRanges(OwnSlots())});
     return true;
   }
   if (obstacle.error.empty()) return false;
@@ -72,6 +79,11 @@ std::vector<OperatorEvent> QuorumCommands::TakeReady() {
   std::erase_if(postponed_, [&](const Postponed& postponed) {
     Obstacle obstacle = FindObstacle(postponed.event.command);
     if (clock_.now() - postponed.since_ms < obstacle.wait_ms) return false;
+    // The command says that the node had no keys when it arrived.
+    if (std::holds_alternative<ResetCommand>(postponed.event.command) && own_->record().primary_id().empty() &&
+        (OwnSlots() & ~ToSet(postponed.slots)).any()) {
+      obstacle.error = "TRYAGAIN This node has received slots while it prepared to leave, and was not reset";
+    }
     if (obstacle.error.empty()) {
       ready.push_back(postponed.event);
     } else {
@@ -97,12 +109,13 @@ QuorumCommands::Obstacle QuorumCommands::FindObstacle(const OperatorCommand& com
     }
   }
   if (group_->governed()) {
-    const bool changes_slots = std::holds_alternative<AddSlotsCommand>(command) ||
-                               std::holds_alternative<DelSlotsCommand>(command) ||
-                               std::holds_alternative<FlushSlotsCommand>(command);
+    const bool flushes = std::holds_alternative<FlushSlotsCommand>(command);
+    const bool changes_slots =
+        std::holds_alternative<AddSlotsCommand>(command) || std::holds_alternative<DelSlotsCommand>(command) || flushes;
     if (changes_slots && own_->record().primary_id().empty() &&
         (group_->leader() == nullptr || group_->leader()->ending())) {
-      return {"TRYAGAIN This node is not the elected primary of its shard at the moment", kDecisionMs};
+      // FLUSHSLOTS cannot wait, because the node may have keys afterwards.
+      return {"TRYAGAIN This node is not the elected primary of its shard at the moment", flushes ? 0 : kDecisionMs};
     }
     if (std::string why = WhyNotLeave(command); !why.empty()) return {std::move(why)};
   }
@@ -112,9 +125,10 @@ QuorumCommands::Obstacle QuorumCommands::FindObstacle(const OperatorCommand& com
 
 QuorumCommands::Obstacle QuorumCommands::FindObstacle(const AddSlotsCommand& c) const {
   if (const Node* const owner = OwnerToGiveUp(c)) {
+    // The command does not wait for the confirmation, because its sender may have changed its mind by then.
     return {absl::StrCat("ERR No majority has confirmed the failure of ", Name(*owner),
-                         ". If its shard is lost, first use CLUSTER FORGET on all its nodes"),
-            kDecisionMs + 2 * clock_.timeout()};
+                         " yet. If its shard is lost, try again when CLUSTER NODES flags all its nodes with fail"),
+            HasFailedWhole(*owner) ? kDecisionMs : 0};
   }
   // A running shard may have deleted the slots just now.
   if (const Node* const holder = FindHolder(c.ranges))
@@ -162,15 +176,19 @@ const Node* QuorumCommands::OwnerToGiveUp(const AddSlotsCommand& c) const {
   return adds_it ? SilentOwnerOf(*deleted_slot_) : nullptr;
 }
 
+// A node on the minority side of a partition must not give up a shard that is serving.
+bool QuorumCommands::HasFailedWhole(const Node& owner) const {
+  return owner.fail && std::ranges::all_of(view_->NodesOf(owner.record().shard_id),
+                                           [this](const NodeId& id) { return view_->Suspected(id); });
+}
+
 std::vector<NodeId> QuorumCommands::TakeLostNodes() {
   if (deleted_slot_.has_value() && SilentOwnerOf(*deleted_slot_) == nullptr) deleted_slot_.reset();
   for (const Postponed& postponed : postponed_) {
     const auto* const add = std::get_if<AddSlotsCommand>(&postponed.event.command);
     const Node* const owner = add != nullptr ? OwnerToGiveUp(*add) : nullptr;
-    // A node on the minority side of a partition must not give up a shard that is serving.
-    if (owner == nullptr || !owner->fail) continue;
+    if (owner == nullptr || !HasFailedWhole(*owner)) continue;
     std::vector<NodeId> nodes = view_->NodesOf(owner->record().shard_id);
-    if (!std::ranges::all_of(nodes, [this](const NodeId& id) { return view_->Suspected(id); })) continue;
     // The tool asks another primary next, which must not find the slots without an owner while it knows a replica.
     std::ranges::partition(nodes, [&](const NodeId& id) { return id != owner->id(); });
     return nodes;
@@ -184,7 +202,8 @@ QuorumCommands::Obstacle QuorumCommands::FindObstacle(const ForgetCommand& c) co
   if (node->owner() && node->reachable() && Governed(*groups_, node->record().shard_id)) {
     return {"ERR This node is a running primary with slots. Move its slots or stop it first"};
   }
-  const Node* const dependent = NeedsVoteOf(*table_, *groups_, *node);
+  // Restored voters admit themselves once a dead node that they wait for has been forgotten.
+  const Node* const dependent = NeedsVoteOf(*table_, *groups_, *node, options_->unattended && !IsAnswering(*node));
   if (dependent == nullptr) return {};
   // The shard may be about to replace a voter that was forgotten or has joined just before.
   const quorum::ConfigurationPtr theirs = groups_->Newest(dependent->record().shard_id);
@@ -221,6 +240,9 @@ void QuorumCommands::AwaitFounding() { found_until_ms_ = clock_.now() + kFoundWi
 // Only a shard's voters move its slots, and they choose the epoch that this takes.
 bool QuorumCommands::On(uint64_t request, const BumpEpochCommand&) {
   if (!census_->any_governed() && !group_->governed()) return false;
+  // Kubernetes operators require the highest epoch of an empty primary before they give it slots.
+  if (options_->unattended && !group_->governed() && own_->record().primary_id().empty() && OwnSlots().none())
+    return false;
   out_->Reply(request, absl::StrCat("STILL ", own_->record().config_epoch()));
   return true;
 }

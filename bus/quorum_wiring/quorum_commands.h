@@ -78,6 +78,7 @@ class QuorumCommands {
   struct Postponed {
     OperatorEvent event;
     int64_t since_ms;
+    std::vector<SlotRange> slots;  // OwnSlots at that time
   };
 
   Obstacle FindObstacle(const OperatorCommand& command) const;
@@ -89,7 +90,10 @@ class QuorumCommands {
   const Node* SilentOwnerOf(uint16_t slot) const;
   // That owner, if the command adds the slot of NoteDeletion.
   const Node* OwnerToGiveUp(const AddSlotsCommand& c) const;
+  bool HasFailedWhole(const Node& owner) const;
   bool GovernsOwnerOf(uint16_t slot) const;
+  // Those that this node claims, or that its group has decided to own.
+  SlotSet OwnSlots() const;
   std::string WhyNotLeave(const OperatorCommand& command) const;
   std::string Step(const TransferCommand& c, const Node* peer);
   void AbortUngovernedImports();

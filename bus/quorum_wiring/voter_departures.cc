@@ -32,7 +32,7 @@ void VoterDepartures::Begin(const quorum::Acceptor& groups) {
     if (!node->self && node->link() != 0) out_->SendTo(*node, message);
   }
   // The reset relies on this primary having no keys.
-  holds_commands_ = own_->slots().claimed().any();
+  holds_commands_ = own_->record().primary_id().empty();
   if (holds_commands_) out_->Add(FreezeWritesEffect{clock_.now() + kDepartureMs});
 }
 

@@ -255,6 +255,18 @@ def test_a_copied_cluster_does_not_wait_for_a_dead_node_that_cannot_serve(make_n
 
 
 @pytest.mark.slow
+def test_a_copied_cluster_starts_when_its_dead_member_is_forgotten(make_node: MakeNode) -> None:
+    *nodes, dead = form(make_node, 1, 2, **IN_SYNC)
+    gone = dead.node_id()
+    write(nodes[0], "last")
+    crash(*nodes, dead)
+    copy_folders(*nodes)
+    restart(*nodes)
+    await_that(lambda: nodes[0].call("CLUSTER", "FORGET", gone), lambda: logs(nodes))
+    expect(nodes, b"last", takeovers=None)
+
+
+@pytest.mark.slow
 def test_restored_voters_wait_for_a_replica_that_may_have_been_elected(make_node: MakeNode, tmp_path: Path) -> None:
     *restored, original = form(make_node, 1, 2, **IN_SYNC)
     original.kill()

@@ -100,7 +100,7 @@ def test_fix_gives_up_an_unreachable_shard(make_node: MakeNode) -> None:
         node.kill()
 
     # Neither command gives up the shard without the other.
-    await_that(lambda: nodes[0].call("CLUSTER", "NODES").count(b"fail") == len(lost))
+    await_that(lambda: nodes[0].call("CLUSTER", "NODES").count(b",fail ") == len(lost))
     with pytest.raises(resp.Error, match="already busy"):
         nodes[0].call("CLUSTER", "ADDSLOTS", slot)
     assert nodes[0].call("CLUSTER", "DELSLOTS", slot) == b"OK"
@@ -113,6 +113,40 @@ def test_fix_gives_up_an_unreachable_shard(make_node: MakeNode) -> None:
     for primary, key in zip(nodes[:2], KEYS):
         await_value(primary, key, b"kept")
     redis_cli("check", address(nodes[0]))
+
+
+@pytest.mark.slow
+def test_a_shard_is_not_given_up_later_than_the_command(make_node: MakeNode) -> None:
+    nodes = start(make_node, "PPP", cluster_node_timeout=60000)
+    slot = scaled.slots(nodes[2])[0]
+    nodes[2].kill()
+    await_that(lambda: nodes[0].call("CLUSTER", "DELSLOTS", slot))
+    with pytest.raises(resp.Error, match="No majority has confirmed"):
+        nodes[0].call("CLUSTER", "ADDSLOTS", slot)
+    await_value(nodes[2].start(), KEYS[2], b"kept")
+
+
+@pytest.mark.slow
+def test_a_node_that_receives_a_slot_while_it_waits_is_not_reset(make_node: MakeNode) -> None:
+    source, paused, spare = nodes = form(make_node, 2, 0, 1, **DEFAULT)
+    source.call("CLUSTER", "DELSLOTS", 0)
+    await_that(lambda: spare.cluster_info()["cluster_slots_assigned"] == "16383")
+    paused.freeze()  # It cannot replace its voter, so the reset waits.
+    with spare.client() as resetting:
+        resetting.send("CLUSTER", "RESET")
+        assert not resetting.readable(0.1)
+        spare.call("CLUSTER", "ADDSLOTS", 0)
+        assert resetting.raw_reply().startswith(b"-TRYAGAIN This node has received slots")
+    assert len(spare.call("CLUSTER", "NODES").splitlines()) == len(nodes)
+
+
+def test_an_empty_primary_gets_the_highest_epoch(make_node: MakeNode) -> None:
+    """The Valkey operator assigns slots only after that."""
+    owner, _, spare = form(make_node, 2, 0, 1, **DEFAULT)
+    epoch = int(spare.call("CLUSTER", "BUMPEPOCH").split()[1])
+    assert epoch >= int(spare.cluster_info()["cluster_current_epoch"]) > 0
+    assert owner.call("CLUSTER", "BUMPEPOCH").startswith(b"STILL ")
+    assert owner.call("SET", "b", "value") == b"OK"
 
 
 @pytest.mark.slow

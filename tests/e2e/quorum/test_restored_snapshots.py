@@ -121,6 +121,17 @@ def test_a_handover_at_the_stop_does_not_undo_a_restore(make_node: MakeNode, tmp
 
 
 @pytest.mark.slow
+def test_a_snapshot_on_a_replica_does_not_replace_what_its_primary_has_written(make_node: MakeNode,
+                                                                               tmp_path: Path) -> None:
+    shard = Shard(make_node, tmp_path)
+    stop(shard.replica)
+    shard.put_backup(shard.replica)
+    shard.primary.kill()
+    start(shard.replica, shard.primary)
+    shard.expect_ignored(shard.replica)
+
+
+@pytest.mark.slow
 def test_a_write_after_the_handover_is_not_rolled_back(make_node: MakeNode, tmp_path: Path) -> None:
     shard = Shard(make_node, tmp_path)
     stop(shard.primary)
