@@ -9,10 +9,6 @@ void SnapshotRestore::OnReport(const CopyReport& report, bool may_lead) {
   loaded_ = report.loaded;
   may_lead_ = may_lead && saved_term_ != 0;
   as_loaded_ = loaded_ != nullptr && !report.logs.empty() && OffsetOf(report.logs) == loaded_->offset;
-  const auto is_older = [](const LogTip& write, const LogTip& log) {
-    return write.end == 0 || write.epoch != log.epoch;
-  };
-  has_served_ = was_primary_ && as_loaded_ && !std::ranges::equal(loaded_->last_writes, report.logs, is_older);
 }
 
 void SnapshotRestore::OnAnswer(const CopyState& state) {
@@ -28,10 +24,8 @@ void SnapshotRestore::Tend(const Configuration& newest, const Member& self, cons
                });
   consent_ = {};
   if (newest.primary == self.node) {
-    // Either shows that the directory has been rolled back.
-    if (offers() && (newest.term != saved_term_ || OffsetOf(loaded_->replaced) < committed)) resumed_ = true;
+    if (offers()) JudgeOwnFile(newest, self, check, committed);
     if (newest.HasMember(self)) consent_ = {newest.term, ChooseRestorer(check)};
-    due_ = true;
     defers_ = consent_.copy != 0;
     return;
   }
@@ -41,8 +35,27 @@ void SnapshotRestore::Tend(const Configuration& newest, const Member& self, cons
   defers_ = consents || (primary != nullptr && !primary->replaced.empty());
 }
 
+void SnapshotRestore::JudgeOwnFile(const Configuration& newest, const Member& self, const CopyCheck& check,
+                                   uint64_t committed) {
+  const uint64_t replaced = OffsetOf(loaded_->replaced);
+  // A later term usually means that the directory has been rolled back. But the voters may also have completed an
+  // election that this node began while it was stopping. An intact member then has nothing beyond the replaced AOF.
+  const auto has_nothing_more = [&](const Member& member) {
+    return check.IsIntact(member) && OffsetOf(check.AnswerOf(member.node)->logs) <= replaced;
+  };
+  const auto has_answered = [&](const Member& member) {
+    return member.node == self.node || check.AnswerOf(member.node) != nullptr;
+  };
+  due_ = newest.term == saved_term_ || std::ranges::any_of(newest.members, has_nothing_more);
+  const bool decided =
+      check.verdict() != CopyCheck::Verdict::kComparing || std::ranges::all_of(newest.members, has_answered);
+  if (replaced < committed || (!due_ && decided)) resumed_ = true;
+}
+
 uint64_t SnapshotRestore::ChooseRestorer(const CopyCheck& check) const {
-  if (!as_loaded_ || resumed_ || has_served_ || check.verdict() != CopyCheck::Verdict::kBest) return 0;
+  if (!as_loaded_ || resumed_ || check.verdict() != CopyCheck::Verdict::kBest) return 0;
+  const auto is_own = [this](const LogTip& write) { return write.end != 0 && write.epoch >= *elected_epoch_; };
+  if (elected_epoch_.has_value() && std::ranges::any_of(loaded_->last_writes, is_own)) return 0;
   const auto reaches = [](const LogTip& log, const LogTip& write) {
     return std::pair(log.epoch, log.end) >= std::pair(write.epoch, write.end);
   };

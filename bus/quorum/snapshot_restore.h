@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "bus/api/copy_report.h"
 #include "bus/api/topology.h"
@@ -21,10 +22,10 @@ namespace skein::bus::quorum {
 
 class SnapshotRestore {
  public:
-  // Call once, if the node's group was governed when the node stopped.
-  void OnLoad(uint64_t term, bool was_primary) {
+  // Call once, if the node's group was governed when the node stopped. `elected_epoch` is set if it was a primary.
+  void OnLoad(uint64_t term, std::optional<uint64_t> elected_epoch) {
     saved_term_ = term;
-    was_primary_ = was_primary;
+    elected_epoch_ = elected_epoch;
   }
   // `may_lead`: the node's settings allow it to restore its shard.
   void OnReport(const CopyReport& report, bool may_lead);
@@ -53,11 +54,13 @@ class SnapshotRestore {
  private:
   // Returns the copy to which this primary gives way, or 0.
   uint64_t ChooseRestorer(const CopyCheck& check) const;
+  // For a node that offers its file, and is the primary of `newest`.
+  void JudgeOwnFile(const Configuration& newest, const Member& self, const CopyCheck& check, uint64_t committed);
 
   uint64_t saved_term_ = 0;
+  std::optional<uint64_t> elected_epoch_;
   std::shared_ptr<const LoadedCopy> loaded_;
-  bool may_lead_ = false, was_primary_ = false;
-  bool has_served_ = false;        // The logs have writes that this node has taken in its last reign.
+  bool may_lead_ = false;
   bool as_loaded_ = false;         // The logs are whole, and have not changed since `loaded_`.
   bool outranked_ = false;         // A peer has longer logs.
   bool resumed_ = false;           // The shard has had a running primary since this node's AOF was closed.

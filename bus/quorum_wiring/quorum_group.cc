@@ -65,7 +65,9 @@ uint64_t EpochOfOwnRank(const NodeTable& table, const NodeId& group, uint64_t le
 void QuorumGroup::Load(const proto::NodeState& state) {
   incarnation_ = state.incarnation();
   const proto::GroupConfiguration& saved = parts_.own->record().configuration();
-  if (!saved.ended()) restore_.OnLoad(saved.term(), parts_.own->record().primary_id().empty());
+  if (saved.ended()) return;
+  const auto& own = parts_.own->record();
+  restore_.OnLoad(saved.term(), own.primary_id().empty() ? std::optional(own.elected_epoch()) : std::nullopt);
 }
 
 NodeId QuorumGroup::id() const { return NodeId::FromBytes(parts_.own->record().shard_id()).value_or(NodeId()); }

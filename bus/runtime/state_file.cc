@@ -84,7 +84,8 @@ absl::StatusOr<StatePtr> Decode(const std::string& path, std::string_view bytes)
   uint32_t version = Get32(bytes.substr(16));
   uint32_t length = Get32(bytes.substr(20));
   uint32_t checksum = Get32(bytes.substr(24));
-  if (version > kUnshardedVersion) {
+  // A larger number is text that has moved into the header, as when a script has removed the file's null bytes.
+  if (version > kUnshardedVersion && version <= UINT16_MAX) {
     return absl::FailedPreconditionError(absl::StrCat(path, " was written by a newer Skein (format ", version,
                                                       ", this one reads up to ", kUnshardedVersion,
                                                       "). Start that version, or move the file away"));

@@ -46,6 +46,7 @@ def test_three_primaries_survive_the_loss_of_six_replicas(make_node: MakeNode) -
 @pytest.mark.parametrize("order", ["041523", "304152", "012345"])
 def test_a_cluster_is_flushed_and_reset_node_by_node(make_node: MakeNode, order: str) -> None:
     nodes = start(make_node, "PPP012")
+    clusters.await_voters(nodes)  # A node that is still introducing itself would bring a reset one back.
     for node in (nodes[int(index)] for index in order):
         with node.client() as client:
             reply, = client.pipeline([("FLUSHALL",)])
