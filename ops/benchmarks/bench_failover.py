@@ -52,11 +52,12 @@ class Setup:
     write_commit: str | None = None  # None: a peer
 
 
-SETUPS = {"QUORUM-3": Setup("quorum, three copies", 1, 3, "quorum"),
+SETUPS = {"DEFAULT": Setup("default mode, two copies", 3, 2, "in-sync"),
+          "QUORUM-3": Setup("quorum, three copies", 1, 3, "quorum"),
           "QUORUM-2": Setup("quorum, two copies", 3, 2, "quorum"),
           "QUORUM-MEMORY-3": Setup("quorum-memory, three copies", 1, 3, IN_MEMORY),
           "QUORUM-MEMORY-2": Setup("quorum-memory, two copies", 3, 2, IN_MEMORY),
-          "DEFAULT": Setup("default mode, two copies", 3, 2, "memory"),
+          "MEMORY": Setup("memory, two copies", 3, 2, "memory"),
           "VALKEY": Setup("Valkey, two copies", 3, 2),
           "ETCD": Setup("etcd, three copies", 1, 3)}
 
