@@ -42,7 +42,7 @@
                        loopback and with network and disk delays; --only near,far. With --write-commit quorum-memory:
                        two copies without an AOF, against the peers with WAIT 1 and with asynchronous replication
   ops/bench failover   how long writes stop when a primary or replica is killed or frozen, beside Valkey and etcd;
-                       --only quorum-3,quorum-2,quorum-memory-3,quorum-memory-2,default,valkey,etcd
+                       --only default,quorum-3,quorum-2,quorum-memory-3,quorum-memory-2,memory,valkey,etcd
   ops/bench clients    how long client libraries stop writing when the primary is killed or frozen, with default and
                        with tuned settings, beside Valkey; --only cluster,sentinel
   ops/bench steady     Skein alone, for 20 minutes: failovers of a healthy shard under hard conditions;
