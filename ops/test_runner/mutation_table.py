@@ -137,8 +137,7 @@ _IN_SYNC = {name: dataclasses.replace(mutation, runs=KEY_MOVE_RUNS) for name, mu
         _WRONG_READ, _KEY_MOVE_COMMANDS, "MoveStage::kRecalling", "MoveStage::kAborted", after="return Want(move, "),
     "no_recall_when_closed": Mutation(
         _WRONG_READ, _KEY_MOVES, "kRecalling", "kAborted", after="transfer->stage = "),
-    "restarts_without_silent": Mutation(
-        _WRONG_READ, "bus/quorum_wiring/shard_restart.cc", "std::ranges::all_of(newest->members, lost)", "true"),
+    "restarts_without_silent": Mutation(_WRONG_READ, "bus/quorum_wiring/shard_restart.cc", "IsLost(member)", "true"),
     "takeover_ignores_primary": Mutation(_WRONG_READ, "bus/quorum_wiring/quorum_failover.cc", "rivals == 0", "true"),
 }.items()}
 
