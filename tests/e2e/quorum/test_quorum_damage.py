@@ -243,11 +243,12 @@ def test_a_repair_does_not_fetch_the_flush_of_a_reset(make_node: MakeNode) -> No
     wires[1].held = b"whole"  # the request for records
     start(replica, voter, primary)
     await_that(lambda: "fetching missing records" in primary.log_text(), primary.log_text)
+    before_reset = len(primary.log_text())
     await_that(lambda: replica.call("CLUSTER", "RESET"), replica.log_text)
     wires[1].held = None
     # The repair is abandoned if the bus reports the reset before the records arrive.
     await_that(lambda: int(replication(primary)["master_repl_offset"]) >= replicated or
-               "has lost records" in primary.log_text().rpartition("fetching missing records")[2], primary.log_text)
+               "has lost records" in primary.log_text()[before_reset:], primary.log_text)
     assert primary.info("keyspace").get("db0", "").startswith("keys=2,")
 
 
