@@ -13,7 +13,7 @@ void CommitPoints::Configure(const Config& config, bool logged) {
   const bool syncs = SyncsEachWrite(config) && (logged || !uses_memory_logs_);
   on_disk_ = syncs || (fence_.governed() && !confirms_applied_);
   policy_ = &local_;
-  if (fence_.governed() || ModeOf(config).awaits_replicas) policy_ = &replica_;
+  if (fence_.governed() || AwaitsReplicasUngoverned(config)) policy_ = &replica_;
   if (fence_.active()) policy_ = &quorum_;
 }
 

@@ -1,4 +1,4 @@
-"""The rendered chart leaves the commit mode, the AOF and shared state to the node, but not to a node of 0.5.0."""
+"""The rendered chart uses the node's default commit mode, AOF and shared state, but not for a node of 0.5.0."""
 
 import fnmatch
 import pathlib
@@ -52,7 +52,7 @@ def last_release(helm: Helm, folder: pathlib.Path, *values: str) -> Objects:
     (["reload.enabled=false"], {}),
     (["nodeTimeout=30000"], {}),
     (["writeCommit=null", "sharedState=null"], {}),
-    (["writeCommit=in-sync"], {"write-commit": "in-sync"}),
+    (["writeCommit=in-sync"], {}),
     (["quorumTimeout=900"], {"cluster-quorum-timeout": "900"}),
     (["quorumTimeout=0"], {"cluster-quorum-timeout": "5000"}),
     (["sharedState=false"], {"cluster-shared-state": "no"}),
@@ -64,7 +64,7 @@ def last_release(helm: Helm, folder: pathlib.Path, *values: str) -> Objects:
 ])
 def test_the_chart_sets_only_what_the_values_ask_for(render: Render, values: list[str],
                                                      expected: dict[str, str]) -> None:
-    assert directives(render(*values)) == expected
+    assert directives(render(*values)) == {"write-commit": "in-sync"} | expected
 
 
 @pytest.mark.parametrize("mode", ["memory", "disk", "replica", "quorum", "quorum-memory"])
@@ -81,14 +81,13 @@ def test_a_pod_of_the_last_release_keeps_its_settings_if_it_restarts_during_the_
 
 
 def test_an_updated_pod_can_restart_during_a_rollback(helm: Helm, render: Render, tmp_path: pathlib.Path) -> None:
-    assert directives(last_release(helm, tmp_path), pods=render()) == OF_LAST_RELEASE
+    assert directives(last_release(helm, tmp_path), pods=render("writeCommit=replica")) == OF_LAST_RELEASE
 
 
 @pytest.mark.parametrize("value, in_sync", [("writeCommit=", True), ("writeCommit=replica", False),
                                             ("image.tag=0.5.0", False)])
-def test_the_controller_and_the_check_know_of_the_default_mode(render: Render, value: str, in_sync: bool) -> None:
+def test_the_check_knows_of_the_default_mode(render: Render, value: str, in_sync: bool) -> None:
     objects = render(value)
-    arguments = {container["name"]: container.get("args", []) for one in of(objects, "Deployment") + of(objects, "Job")
+    arguments = {container["name"]: container.get("args", []) for one in of(objects, "Job")
                  for container in one["spec"]["template"]["spec"]["containers"]}
-    assert ("--in-sync" in arguments["controller"]) is in_sync
     assert ("--write-commit=in-sync" in arguments["new-image"]) is in_sync

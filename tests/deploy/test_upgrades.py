@@ -71,7 +71,7 @@ def test_from_the_last_release_and_back(local_cluster: LocalCluster, release: Re
         before = release.incarnations()
         local_cluster.run("kill", "-KILL", *local_cluster.pids([release.pods()["kv-skein-b-0"]]))
         release.await_successors({"kv-skein-b-0": before["kv-skein-b-0"]})
-        assert wait_for("the restarted node", lambda: settings(release, "write-commit")) == {"replica"}
+        assert wait_for("the restarted node", lambda: settings(release, "write-commit")) == {"replica", "in-sync"}
         assert settings(release, "appendonly") == {"yes"}
     with release.writing("upgrade of the other zones"):
         release.upgrade("updateZone=")
@@ -89,17 +89,13 @@ def test_from_the_last_release_and_back(local_cluster: LocalCluster, release: Re
 
 
 def test_from_replica_to_the_default_mode_without_the_controller_and_back(release: Release) -> None:
-    """By the steps of the changelog."""
     def states() -> set[str]:
         return {release.info(pod, "CLUSTER", "INFO").get("cluster_quorum_state", "off") for pod in release.pods()}
 
     release.install("primaries=2", "writeCommit=replica", "rollout.guarded=false")
     with release.writing("from replica to in-sync"):
-        release.namespace.kubectl("exec", "kv-skein-0", "--container=skein", "--", "env",
-                                  "REDISCLI_AUTH=" + release.access.password, "skein-admin", "config",
-                                  "127.0.0.1:6379", "set", "write-commit", "in-sync")
-        wait_for("the switch", lambda: states() == {"on"})
         release.upgrade("writeCommit=")
+        wait_for("the switch", lambda: states() == {"on"})
     assert settings(release, "write-commit") == {"in-sync"}
     with release.writing("rollback to replica"):
         release.namespace.helm("rollback", release.name, 1, "--timeout=10m")

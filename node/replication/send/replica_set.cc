@@ -23,7 +23,7 @@ int64_t ReplicaSet::CountGood(const Config& config) const {
       (ModeOf(config).unattended || topology->quorum.awaited.size() >= config.min_replicas_to_write)) {
     return topology->quorum.good_replicas;
   }
-  if (!ModeOf(config).awaits_replicas) return board_->CountSince(acked_ms);
+  if (!AwaitsReplicasUngoverned(config)) return board_->CountSince(acked_ms);
   // Replies do not wait for a replica that is out of step, so the write would be executed only to fail.
   return board_->CountSince(acked_ms, std::max<int64_t>(0, now - ReplicaPatienceMs(config.cluster_node_timeout)));
 }

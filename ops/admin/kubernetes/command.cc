@@ -108,7 +108,6 @@ Command KubernetesCommand() {
                   {"--only", "NAME", "roll: restart only the pods of this StatefulSet"},
                   {"--watch", "CHECKSUM", "roll: the checksum of the StatefulSets that it controls"},
                   {"--batch-size", "N", "roll: the most pods to restart at once; 0: as many as is safe (1)"},
-                  {"--in-sync", "", "roll: switch from write-commit replica to in-sync after the last restart"},
                   {"--stop-timeout", "SECONDS", "roll: the grace period of the pods that it deletes (their own)"},
                   {"--resize-job", "LABELS", "roll: do not resize while a pod with these labels runs"},
                   {"--set-sizes", "", "roll: give the StatefulSets the sizes of --set, after any drain"},

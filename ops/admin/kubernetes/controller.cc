@@ -19,13 +19,13 @@ namespace {
 
 class ReleaseController {
  public:
-  ReleaseController(const Release* release, const Arguments* arguments, KubernetesApi api,
-                    const Rollout::Options& rollout, const SizeKeeper::Options& size, Output* output)
+  ReleaseController(const Release* release, const Arguments* arguments, KubernetesApi api, int64_t batch_size,
+                    const SizeKeeper::Options& size, Output* output)
       : release_(release),
         arguments_(arguments),
         api_(std::move(api)),
         log_(output),
-        rollout_(release, &api_, rollout, &log_) {
+        rollout_(release, &api_, batch_size, &log_) {
     if (size.primaries > 0) size_keeper_.emplace(*release, size, &api_, output);
   }
 
@@ -163,9 +163,8 @@ absl::Status RunController(const Release& release, const Arguments& arguments, O
   ASSIGN_OR_RETURN(KubernetesApi api, KubernetesApi::InCluster(arguments, std::chrono::seconds(30)));
   const SizeKeeper::Options size{static_cast<int>(primaries), std::chrono::seconds(grace),
                                  arguments.Value("--resize-job"), arguments.Has("--set-sizes")};
-  const Rollout::Options rollout{batch_size, arguments.Has("--in-sync")};
   DeferInterrupts();
-  return ReleaseController(&release, &arguments, std::move(api), rollout, size, &output).Run();
+  return ReleaseController(&release, &arguments, std::move(api), batch_size, size, &output).Run();
 }
 
 }  // namespace skein::admin

@@ -28,7 +28,6 @@ absl::StatusOr<std::string> Rollout::Take(const RolloutStep& step, const std::ve
     if (!obstacle.empty()) return obstacle;
     restarted_ = step.kind != kDone;
   }
-  if (options_.in_sync && (step.kind == kRestartBatch || step.kind == kDone)) RETURN_IF_ERROR(AlignCommitModes(sets));
   if (step.kind == kWait || step.kind == kDone) return step.reason;
   const StatefulSetState& set = sets[step.set];
   if (step.kind == kDeletePod) {
@@ -47,7 +46,7 @@ absl::StatusOr<std::string> Rollout::Take(const RolloutStep& step, const std::ve
 // `next` goes alone if the nodes name no batch, as without replicas.
 absl::StatusOr<Rollout::Pods> Rollout::ChooseBatch(const std::vector<StatefulSetState>& sets, const PodState& next,
                                                    const std::map<std::string, std::string>& node_ids) const {
-  if (!next.ready || options_.batch_size == 1) return Pods{&next};
+  if (!next.ready || batch_size_ == 1) return Pods{&next};
   const PodState* updated = nullptr;
   std::vector<std::string> pending;
   std::map<std::string, const PodState*> pods;  // by node ID
@@ -62,7 +61,7 @@ absl::StatusOr<Rollout::Pods> Rollout::ChooseBatch(const std::vector<StatefulSet
   ASSIGN_OR_RETURN(const Access access, release_->MakeAccess());
   ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(planner, access));
   ASSIGN_OR_RETURN(const std::vector<std::string> ids,
-                   AskForBatch(*connection, pending, updated == nullptr ? 1 : options_.batch_size));
+                   AskForBatch(*connection, pending, updated == nullptr ? 1 : batch_size_));
   if (ids.empty()) return Pods{&next};
   Pods batch(ids.size());
   std::ranges::transform(ids, batch.begin(), [&](const std::string& id) { return pods.at(id); });
@@ -77,36 +76,6 @@ absl::Status Rollout::Restart(const Pods& batch) {
   RETURN_IF_ERROR(release_->Pods().size() == 1 ? api_->DeletePod(*batch.front()) : api_->EvictPod(*batch.front()));
   log_->Say(fmt::format("Restarting {}.", fmt::join(names, ", ")));
   for (const PodState* pod : std::span(batch).subspan(1)) RETURN_IF_ERROR(api_->DeletePod(*pod));
-  return absl::OkStatus();
-}
-
-// A node with write-commit in-sync waits for no replica until all nodes have that mode. So that a release with
-// write-commit replica keeps its guarantee, its updated pods return to that mode, and all switch after the last
-// restart.
-absl::Status Rollout::AlignCommitModes(const std::vector<StatefulSetState>& sets) const {
-  ASSIGN_OR_RETURN(const Access access, release_->MakeAccess());
-  const auto ask = [&](const PodState& pod, const Words& words) -> absl::StatusOr<Reply> {
-    ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open({pod.ip, release_->port}, access));
-    return connection->Call(words);
-  };
-  std::map<std::string, Pods> by_mode;
-  bool outdated = false;
-  for (const StatefulSetState& set : sets) {
-    for (const PodState& pod : set.pods) {
-      outdated |= pod.outdated;
-      if (!pod.ready) continue;
-      ASSIGN_OR_RETURN(const Reply setting, ask(pod, {"CONFIG", "GET", "write-commit"}));
-      by_mode[setting.At(1).text].push_back(&pod);
-    }
-  }
-  if (!by_mode.contains("replica")) return absl::OkStatus();
-  const std::string mode = outdated ? "replica" : "in-sync";
-  for (const PodState* pod : by_mode[outdated ? "in-sync" : "replica"]) {
-    ASSIGN_OR_RETURN(const Reply aof, ask(*pod, {"CONFIG", "GET", "appendonly"}));
-    if (outdated && aof.At(1).text != "yes") continue;  // A cache would refuse write-commit replica.
-    log_->Say(fmt::format("Setting write-commit {} on {}.", mode, pod->name));
-    RETURN_IF_ERROR(ask(*pod, {"CONFIG", "SET", "write-commit", mode}).status());
-  }
   return absl::OkStatus();
 }
 

@@ -13,14 +13,9 @@ namespace skein::admin {
 
 class Rollout {
  public:
-  struct Options {
-    int64_t batch_size = 1;  // 0 is no limit
-    bool in_sync = false;    // whether updated pods start with write-commit in-sync
-  };
-
-  // The pointers must outlive this object.
-  Rollout(const Release* release, KubernetesApi* api, const Options& options, JobLog* log)
-      : release_(release), api_(api), options_(options), log_(log) {}
+  // The pointers must outlive this object. A `batch_size` of 0 is no limit.
+  Rollout(const Release* release, KubernetesApi* api, int64_t batch_size, JobLog* log)
+      : release_(release), api_(api), batch_size_(batch_size), log_(log) {}
 
   // Takes the step if it is safe. Returns a description of the remaining work, or "" when the rollout is done.
   absl::StatusOr<std::string> Take(const RolloutStep& step, const std::vector<StatefulSetState>& sets);
@@ -31,13 +26,12 @@ class Rollout {
   absl::StatusOr<Pods> ChooseBatch(const std::vector<StatefulSetState>& sets, const PodState& next,
                                    const std::map<std::string, std::string>& node_ids) const;
   absl::Status Restart(const Pods& batch);
-  absl::Status AlignCommitModes(const std::vector<StatefulSetState>& sets) const;
   absl::StatusOr<std::string> FindObstacle(const std::vector<StatefulSetState>& sets, const RolloutStep& step,
                                            std::map<std::string, std::string>* node_ids) const;
 
   const Release* const release_;
   KubernetesApi* const api_;
-  const Options options_;
+  const int64_t batch_size_;
   JobLog* const log_;
   bool restarted_ = false;
 };

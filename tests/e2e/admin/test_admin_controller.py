@@ -89,30 +89,10 @@ def test_a_change_reaches_all_pods_but_only_through_its_own_controller(pods: Sta
 
 
 @pytest.mark.parametrize("pods", ["replica"], indirect=True)
-def test_replicas_are_awaited_throughout_the_change_to_the_default_mode(pods: StatefulSet) -> None:
-    def updated() -> bool:
-        """Until all nodes have in-sync, a primary with that mode would acknowledge writes alone."""
-        staying = [pod for pod in pods.pods.values() if pod.ready and not pod.deleted]
-        if any(pod.deleted for pod in pods.pods.values()):
-            assert {mode(pod) for pod in staying} == {b"replica"}
-        return len(staying) == 4 and all(pod.revision == "second" for pod in staying)
-
-    def mode(pod: Pod) -> bytes:
-        return pod.node.call("CONFIG", "GET", "write-commit")[1]
-
-    pods.apply(2, "--in-sync", revision="second")
-    pods.commit = "default"
-    pods.wait(updated)
-    await_all_keys(pods)
-    assert {mode(pod) for pod in pods.pods.values()} == {b"in-sync"}
-    pods.wait(lambda: {pod.node.cluster_info()["cluster_quorum_state"] for pod in pods.pods.values()} == {"on"})
-
-
-@pytest.mark.parametrize("pods", ["replica"], indirect=True)
-def test_a_release_becomes_a_cache_in_the_same_change(pods: StatefulSet) -> None:
-    """Without an AOF, the updated pods cannot return to write-commit replica."""
-    pods.apply(2, "--in-sync", revision="second")
-    pods.commit, pods.appendonly = "default", "no"
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_a_release_changes_to_the_default_mode(pods: StatefulSet, appendonly: str) -> None:
+    pods.apply(2, revision="second")
+    pods.commit, pods.appendonly = "in-sync", appendonly
     await_all_keys(pods)
     pods.wait(lambda: {pod.node.cluster_info()["cluster_quorum_state"] for pod in pods.pods.values()} == {"on"})
 

@@ -89,6 +89,10 @@ spec:
         - --cluster-witness=yes
         {{- end }}
         {{- /* The rest is not in skein.conf, which pods of the previous release read when they restart. */}}
+        {{- if not .Values.writeCommit }}
+        {{- /* Naming the default makes the node wait for its replicas even while other pods have another mode. */}}
+        - --write-commit=in-sync
+        {{- end }}
         {{- if and (not .Values.persistence.enabled) .Values.formCluster (not (hasKey .Values.config "cluster-replace-lost-shards")) }}
         - --cluster-replace-lost-shards=yes
         {{- end }}

@@ -61,7 +61,6 @@ subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Releas
 {{- $args = concat $args (list (print "--watch=" (include "skein.checksum" .)) (printf "--batch-size=%d" (dig "batchSize" 1 .Values.rollout | int))
       (printf "--stop-timeout=%d" (int .Values.terminationGracePeriodSeconds)) (print "--name=" $controller)) }}
 {{- if include "skein.setsSizes" . }}{{ $args = append $args "--set-sizes" }}{{ end }}
-{{- if include "skein.inSync" . }}{{ $args = append $args "--in-sync" }}{{ end }}
 {{- if include "skein.scales" . }}
 {{- $args = concat $args (list (printf "--primaries=%d" (int .Values.primaries)) (printf "--grace=%d" (add 5 .Values.preStopSeconds))
       (printf "--resize-job=app.kubernetes.io/name=%s-scale,app.kubernetes.io/instance=%s" (include "skein.appName" .) .Release.Name)) }}
