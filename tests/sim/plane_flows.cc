@@ -134,8 +134,7 @@ void QuorumPlane::Send(int n, int shard) {
     if (!Stalled(n, flow.primary, shard)) progress.heard_ms = world_.now();
     if (flow.up.front().lsn > progress.durable[shard] || flow.up.front().probe > progress.probe) owes_since = -1;
     progress.durable[shard] = std::max(progress.durable[shard], flow.up.front().lsn);
-    progress.probe = std::max(progress.probe, flow.up.front().probe);
-    if (flow.up.front().promise) progress.promised = std::max(progress.promised, flow.up.front().probe);
+    OnAnswer(flow.primary, flow.up.front().probe, flow.up.front().promise, &progress);
   }
   if (progress.durable[shard] >= end && progress.probe >= probe) {
     owes_since = -1;

@@ -126,7 +126,7 @@ void QuorumPlane::Receiver::Receive(bool pinged) {
     buffers_.probe = std::max(buffers_.probe, frame.probe);
     if (!frame.promise || frame.probe <= buffers_.lease_probe) continue;
     buffers_.lease_probe = frame.probe;
-    plane_.GiveLeasePromise(n_);
+    plane_.KeepPromise(n_);
   }
 }
 

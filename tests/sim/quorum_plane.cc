@@ -205,12 +205,18 @@ std::shared_ptr<QuorumPlane::Progress> QuorumPlane::FindProgress(int n, uint64_t
   return progress;
 }
 
+bool QuorumPlane::IsSilent(const Progress& progress) const {
+  return progress.owes_since_ms[0] >= 0 && world_.now() - progress.owes_since_ms[0] >= world_.node_timeout_ms() / 2;
+}
+
 // True, except for plants.
 bool QuorumPlane::Awaits(int n, const Progress& progress) const {
-  if (plant_ == QuorumPlant::kDropsSilent) {
-    return progress.owes_since_ms[0] < 0 || world_.now() - progress.owes_since_ms[0] < world_.node_timeout_ms() / 2;
-  }
-  if (plant_ != QuorumPlant::kAwaitsMembersOnly) return plant_ != QuorumPlant::kCommitsAlone;
+  if (plant_ == QuorumPlant::kDropsSilent) return !IsSilent(progress);
+  if (plant_ == QuorumPlant::kAwaitsMembersOnly) return IsKnownMember(n, progress);
+  return plant_ != QuorumPlant::kCommitsAlone;
+}
+
+bool QuorumPlane::IsKnownMember(int n, const Progress& progress) const {
   const bus::Topology& topology = *world_.applied(n);
   for (const bus::ShardConfiguration& group : topology.quorum.groups) {
     for (const bus::NodeIndex member : group.members) {
@@ -248,17 +254,30 @@ bool QuorumPlane::Probed(int n, uint64_t probe) const {
 }
 
 void QuorumPlane::OnProbeAnswered(int n, const bus::ProbeAnsweredEffect& answer) {
-  const std::shared_ptr<Progress> progress = FindProgress(n, answer.term, answer.copy);
-  progress->probe = std::max(progress->probe, answer.probe);
-  if (answer.promise) progress->promised = std::max(progress->promised, answer.probe);
+  OnAnswer(n, answer.probe, answer.promise, FindProgress(n, answer.term, answer.copy).get());
+}
+
+void QuorumPlane::OnAnswer(int n, uint64_t probe, bool promise, Progress* progress) const {
+  progress->probe = std::max(progress->probe, probe);
+  if (!promise && lease_plant_ != LeasePlant::kAnyAnswer) return;
+  progress->promised = std::max(progress->promised, lease_plant_ == LeasePlant::kFromAnswer ? ClockNanos(n) : probe);
 }
 
 bool QuorumPlane::CheckLease(int n) {
   Node& node = nodes_[n];
   if (!leases_ || node.awaited.empty()) return false;
   if (node.lease->Renew(ClockNanos(n))) NextProbe(n);
-  const auto grants = [&](const auto& p) { return bus::ReadLease::Holds(p->promised, ClockNanos(n)); };
-  if (!std::ranges::all_of(node.awaited, grants)) return false;
+  constexpr uint64_t kMarginNanos = 10'000'000;
+  const uint64_t before = std::exchange(node.lease_checked, ClockNanos(n));
+  const uint64_t now = lease_plant_ == LeasePlant::kStaleClock ? before
+                       : lease_plant_ == LeasePlant::kNoMargin ? ClockNanos(n) - kMarginNanos
+                                                               : ClockNanos(n);
+  const auto grants = [&](const auto& p) {
+    return bus::ReadLease::Holds(p->promised, now) || (lease_plant_ == LeasePlant::kSkipsSilent && IsSilent(*p)) ||
+           (lease_plant_ == LeasePlant::kSkipsJoining && !IsKnownMember(n, *p));
+  };
+  const size_t granted = std::ranges::count_if(node.awaited, grants);
+  if (granted < (lease_plant_ == LeasePlant::kAnyCopy ? 1 : node.awaited.size())) return false;
   // Clients would notice this only if the successor had also removed this node by then.
   for (const auto& progress : node.awaited) {
     if (const int other = world_.Find(progress->node_id); other >= 0 && !following(other))
@@ -268,6 +287,10 @@ bool QuorumPlane::CheckLease(int n) {
 }
 
 void QuorumPlane::GiveLeasePromise(int n) {
+  if (lease_plant_ != LeasePlant::kNoBusPromise) KeepPromise(n);
+}
+
+void QuorumPlane::KeepPromise(int n) {
   if (leases_ && plant_ != QuorumPlant::kNoPromise) nodes_[n].promise->Give(world_.clock(n));
 }
 

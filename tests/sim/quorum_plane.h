@@ -81,7 +81,10 @@ class QuorumPlane final : public DataPlane {
   // Returns the probe that a read must wait for.
   uint64_t RequestProbe(int n) { return nodes_[n].last_read = NextProbe(n); }
   // Selects quorum-reads lease. Call it before any node starts.
-  void UseLeases() { leases_ = true; }
+  void UseLeases(LeasePlant plant = LeasePlant::kNone) {
+    leases_ = true;
+    lease_plant_ = plant;
+  }
   // Whether a read needs no probe. Also renews the lease.
   bool CheckLease(int n);
   bool Probed(int n, uint64_t probe) const;
@@ -173,6 +176,7 @@ class QuorumPlane final : public DataPlane {
     int64_t heard_ms = -1;
     std::unique_ptr<bus::LeasePromise> promise = std::make_unique<bus::LeasePromise>();
     // As a primary.
+    uint64_t lease_checked = 0;  // only for a plant
     std::unique_ptr<bus::ReadLease> lease = std::make_unique<bus::ReadLease>();
     std::array<size_t, kParts> last_write{};
     uint64_t last_read = 0;  // its probe
@@ -193,7 +197,11 @@ class QuorumPlane final : public DataPlane {
   // Shortens the logs until that holds, as a start does.
   static void DropPartialTransactions(Node* node);
   std::shared_ptr<Progress> FindProgress(int n, uint64_t term, uint64_t copy);
+  bool IsSilent(const Progress& progress) const;
+  bool IsKnownMember(int n, const Progress& progress) const;
   bool Awaits(int n, const Progress& progress) const;
+  void OnAnswer(int n, uint64_t probe, bool promise, Progress* progress) const;
+  void KeepPromise(int n);
   void Sync(int n, Log* log);
   uint64_t ClockNanos(int n) const { return static_cast<uint64_t>(world_.clock(n)) * 1'000'000; }
   uint64_t NextProbe(int n) { return nodes_[n].probe = nodes_[n].lease->NextProbe(ClockNanos(n)); }
@@ -225,6 +233,7 @@ class QuorumPlane final : public DataPlane {
   uint32_t next_record_ = 1;
   uint64_t full_syncs_ = 0, truncations_ = 0;
   bool keeps_backlogs_ = false, leases_ = false;
+  LeasePlant lease_plant_ = LeasePlant::kNone;
   int lost_backlog_ = -1;  // see LoseBacklog
 };
 

@@ -41,6 +41,21 @@ enum class QuorumPlant : uint8_t {
   kRestoredVotes,      // a restored voter does not abstain
   kLast = kRestoredVotes,
 };
+
+// Violations of the single rules under "Read leases". Each shows only within a few milliseconds, which random faults
+// seldom hit, so read_lease_test.cc has a scenario for it.
+enum class LeasePlant : uint8_t {
+  kNone,
+  kForgetsAtStart,  // a restarted node assumes no promise
+  kNoBusPromise,    // a node keeps no promise that the bus has given or assumed
+  kAnyAnswer,       // an answer without a promise gives a lease
+  kFromAnswer,      // the lease counts from the arrival of the answer
+  kAnyCopy,         // the promise of one awaited copy is enough
+  kSkipsJoining,    // a new member does not count until the primary knows that it is one
+  kSkipsSilent,     // a silent member stops counting before its removal is saved
+  kNoMargin,        // the lease is as long as the promise
+  kStaleClock,      // the lease is checked with a clock reading from before the request
+};
 const char* Name(QuorumPlant plant);
 
 // What arrives instead of `message` at `receiver`, a node of `group`.
