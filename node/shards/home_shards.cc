@@ -115,7 +115,11 @@ void HomeShards::ApplyTopology(bus::TopologyPtr topology, bool refresh) {
   for (ShardHost* host : hosts_) {
     ShardHost::State& state = host->state();
     if (LosesSlots(*before, routing(), host->index, locks_->shards().count())) host->InvalidateAll();
-    host->watched().KeepSlots([this](uint16_t slot) { return routing().state(slot) != SlotState::kForeign; });
+    host->watched().KeepKeys([this](uint16_t slot, bool existed) {
+      // The target of a migration may create a key that is missing here.
+      return routing().state(slot) != SlotState::kForeign &&
+             (existed || routing().state(slot) != SlotState::kMigrating);
+    });
     host->PublishUnservedKeys(routing());
     if (state.slot_stats == nullptr || !now.me().primary) continue;
     for (uint32_t slot = host->index; slot < storage::kSlots; slot += locks_->shards().count()) {

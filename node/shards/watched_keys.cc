@@ -86,10 +86,10 @@ void WatchedKeys::MarkChanged(const storage::Change& change) {
   }
 }
 
-void WatchedKeys::KeepSlots(const std::function<bool(uint16_t slot)>& is_ours) {
+void WatchedKeys::KeepKeys(absl::FunctionRef<bool(uint16_t slot, bool existed)> is_ours) {
   const storage::LatchLock lock(&latch_);
   for (auto& [id, client] : clients_) {
-    for (const Key& key : client.keys) client.changed = client.changed || !is_ours(key.slot);
+    for (const Key& key : client.keys) client.changed = client.changed || !is_ours(key.slot, key.existed);
   }
 }
 

@@ -8,7 +8,6 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -40,8 +39,8 @@ class WatchedKeys {
     if (change.slot == storage::kNoSlot || CountOf(change.slot).load(std::memory_order_relaxed) != 0)
       MarkChanged(change);
   }
-  // Marks the keys of slots that this node no longer serves as changed.
-  void KeepSlots(const std::function<bool(uint16_t slot)>& is_ours);
+  // Marks the keys that this node no longer serves as changed. `existed` refers to the time of WATCH.
+  void KeepKeys(absl::FunctionRef<bool(uint16_t slot, bool existed)> is_ours);
 
  private:
   struct Key {

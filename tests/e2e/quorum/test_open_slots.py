@@ -222,3 +222,31 @@ def test_a_planned_failover_of_the_target_fails_no_command(make_node: MakeNode) 
         await_that(started.is_set)
         successor.call("CLUSTER", "FAILOVER")
         assert writing.result() == "MOVED %d %s" % (SLOT, address(source))
+
+
+@pytest.mark.parametrize("mode", ["in-sync", "memory"])
+def test_a_watched_key_that_the_target_creates_aborts_the_transaction(make_node: MakeNode, mode: str) -> None:
+    source, target = start(make_node, "PP", mode)
+    source.call("SET", KEYS[0], "old")
+    with source.client() as of_missing, source.client() as of_present:
+        of_missing.call("WATCH", KEYS[1])
+        of_present.call("WATCH", KEYS[0])
+        open_slot(source, target)
+        with contextlib.closing(Router([source, target])) as router:
+            router.call("SET", KEYS[1], "new")
+        transaction = [["MULTI"], ["APPEND", KEYS[0], "er"], ["EXEC"]]
+        assert of_missing.pipeline(transaction)[-1] is None
+        assert of_present.pipeline(transaction)[-1] == [len("older")]
+
+
+def test_sort_does_not_take_moved_keys_for_missing(make_node: MakeNode) -> None:
+    source, target = start(make_node, "PP")
+    numbers = TAG + "numbers"
+    source.call("RPUSH", numbers, 1, 0)
+    half_move(source, target, 1)
+    for option in ("BY", "GET"):
+        with pytest.raises(resp.Error, match="^TRYAGAIN"):
+            source.call("SORT", numbers, option, TAG + "*", "ALPHA")
+    assert source.call("SORT", numbers, "BY", "nosort", "GET", "#") == [b"1", b"0"]
+    set_slot(source, "STABLE")
+    assert source.call("SORT", numbers, "GET", TAG + "*") == [key.encode() for key in KEYS[:2]]
