@@ -194,6 +194,8 @@ void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
     return out_->Fail(request, "ERR this node has no slots to hand over");
   if (handing_over()) return out_->Fail(request, "ERR a failover is already in progress");
   std::vector<NodeId> successors = leader->in_sync().good_replicas();
+  if (const auto named = NodeId::FromHex(c.successor); named && std::ranges::count(successors, *named) == 0)
+    return out_->Fail(request, "TRYAGAIN the replica is not in sync");
   std::ranges::stable_sort(successors, {}, [&](const NodeId& id) {
     const Node* const node = table_->Find(id);
     const bool last =

@@ -209,13 +209,14 @@ void ReplicaDrain::TryFailover(bool patient) {
       if (patient && replica.online && replica.is_untried()) awaited = rank;
       continue;
     }
-    replica.lagging_when_tried = lagging;
-    failed_over_ = FailOverTo(id);
+    const Attempt attempt = FailOverTo(id);
+    if (attempt != Attempt::kTooEarly) replica.lagging_when_tried = lagging;
+    failed_over_ = attempt == Attempt::kDone;
     if (failed_over_) return pause_->End();
   }
 }
 
-bool ReplicaDrain::FailOverTo(const std::string& id) {
+ReplicaDrain::Attempt ReplicaDrain::FailOverTo(const std::string& id) {
   auto answered = std::make_shared<std::promise<bus::OperatorReply>>();
   std::future<bus::OperatorReply> answer = answered->get_future();
   node_->bus()->Submit(bus::HandOverCommand{id, bus::FailoverCause::kShutdown},
@@ -223,15 +224,16 @@ bool ReplicaDrain::FailOverTo(const std::string& id) {
   const std::string& address = replicas_.at(id).address;
   if (answer.wait_for(kBusReplyLimit) != std::future_status::ready) {
     LOG(WARNING) << "cannot fail over to " << address << ": the cluster bus does not answer";
-    return false;
+    return Attempt::kFailed;
   }
   if (const bus::OperatorReply reply = answer.get(); reply.kind == bus::OperatorReply::Kind::kError) {
+    if (reply.text.starts_with("TRYAGAIN")) return Attempt::kTooEarly;
     LOG(INFO) << "cannot fail over to " << address << ": " << reply.text;
-    return false;
+    return Attempt::kFailed;
   }
   LOG(INFO) << "handed over to a replica before stopping: " << address;
   LOG_IF(WARNING, successors_.IsIndexing(id)) << "queries wait until " << address << " has built its search indexes";
-  return true;
+  return Attempt::kDone;
 }
 
 void ReplicaDrain::RedirectClients() const {

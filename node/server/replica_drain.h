@@ -43,6 +43,8 @@ class ReplicaDrain {
 
   // Whether a replica lacks its search indexes, and the order of its replica-priority. The lowest rank is preferred.
   using Rank = std::pair<bool, uint32_t>;
+  // A replica that has just caught up is too early until the voters have added it to the in-sync copies.
+  enum class Attempt : uint8_t { kDone, kFailed, kTooEarly };
 
   // Delays the shutdown while a new primary may need writes that only this node has, or this node is being promoted.
   void AwaitNewPrimary();
@@ -61,7 +63,7 @@ class ReplicaDrain {
   Rank RankOf(const bus::Topology& cluster, const std::string& id) const;
   // While `patient` is set, it does not pass over a better replica that has yet to respond or to catch up.
   void TryFailover(bool patient);
-  bool FailOverTo(const std::string& id);
+  Attempt FailOverTo(const std::string& id);
   // Waits, with a timeout, until the clients have left and the new primary needs no vote from this node.
   void RedirectClients() const;
   void Report() const;

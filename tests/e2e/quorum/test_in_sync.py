@@ -446,3 +446,22 @@ def test_a_node_without_peers_can_give_up_its_last_slots(make_node: MakeNode, co
         assert node.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383) == b"OK"
         await_state([node], "on")
     write(node, "again")
+
+
+@pytest.mark.slow
+def test_a_stopping_primary_waits_until_a_connected_replica_is_in_sync(make_node: MakeNode) -> None:
+    primary, *voters, replica = form(make_node, 5, 1, **IN_SYNC, **PATIENT)
+    replica.terminate()
+    primary.call("SET", KEYS[0], "newer")
+    await_in_sync(primary)
+    for voter in voters:
+        voter.freeze()
+    replica.start()
+    await_that(lambda: linked(replica), lambda: logs([primary, replica]))
+    caught_up(primary, replica)
+    primary.process.terminate()
+    assert not happens_within(lambda: not primary.is_running(), 0.5)
+    for voter in voters:
+        voter.process.send_signal(signal.SIGCONT)
+    assert primary.wait() == 0 and "handed over to a replica" in primary.log_text(), logs([primary])
+    await_value(replica, KEYS[0], b"newer")
