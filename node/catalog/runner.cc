@@ -21,6 +21,7 @@ constexpr int64_t kIdleWakeMs = 3'600'000;
 // After this, a wait is worth reporting.
 constexpr int64_t kPatienceMs = 3000;
 constexpr int64_t kProposeAgainMs = 500;
+constexpr int64_t kEditCheckMs = 1000;
 constexpr char kNoClusterId[] = "the cluster has not formed yet";
 
 std::string_view StageName(Stage stage) {
@@ -244,6 +245,10 @@ int64_t CatalogRunner::Tick() {
     early_.front().second.done(absl::UnavailableError(enabled_ ? kNoClusterId : "cluster-shared-state is off"));
   }
   if (protocol_.has_value()) {
+    if (report_.active && NowMs() >= next_edit_check_ms_) {
+      next_edit_check_ms_ = NowMs() + kEditCheckMs;
+      baseline_->CheckForEdits(report_.changes);
+    }
     OfferIndexes();
     ProposeOwnChanges();
     protocol_->Tick();

@@ -83,6 +83,7 @@ class CatalogRunner final : private bus::catalog::Host {
   // The changes of this node's configuration. They are in force here until the cluster has decided on them.
   CatalogEntries provisional_;
   int64_t next_proposal_ms_ = 0;  // INT64_MAX while they are being proposed
+  int64_t next_edit_check_ms_ = 0;
   bool proposal_decided_ = false;
 };
 

@@ -31,6 +31,7 @@ constexpr int kIncludeDepth = 16;
 struct Loading {
   Config* config;
   DirectiveSet given = {};
+  std::vector<std::string> files = {};
 };
 
 absl::Status RefusedAt(std::string_view where, std::string_view why) {
@@ -40,6 +41,7 @@ absl::Status RefusedAt(std::string_view where, std::string_view why) {
 absl::Status Load(std::string_view text, const std::string& name, int depth, Loading* loading);
 
 absl::Status LoadFile(const std::string& path, std::string_view where, int depth, Loading* loading) {
+  loading->files.push_back(path);
   const absl::StatusOr<std::string> text = storage::ReadTextFile(path, "configuration file", kMaxTextFileBytes);
   return text.ok() ? Load(*text, path, depth, loading) : RefusedAt(where, std::string(text.status().message()));
 }
@@ -107,6 +109,7 @@ absl::Status LoadAfterFile(ConfigSource source, Loading* loading) {
     if (absl::Status status = Apply(words, "command line", 0, loading); !status.ok()) return status;
   }
   source.given = loading->given;
+  source.files = loading->files;
   loading->config->source = std::make_shared<const ConfigSource>(std::move(source));
   return absl::OkStatus();
 }

@@ -36,6 +36,7 @@ struct ConfigSource {
   std::string standard_input;
   std::vector<std::vector<std::string>> command_line;  // one entry for each directive
   DirectiveSet given;                                  // the directives that were named, also in files
+  std::vector<std::string> files;                      // the configuration file and those that it includes
 };
 
 // Reads the directives that a restart with the same arguments would find now. It derives no defaults and checks no

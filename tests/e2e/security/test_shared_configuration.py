@@ -252,3 +252,22 @@ def test_an_unchanged_acl_file_does_not_undo_a_later_one(make_node: Factory, rem
         second.call("ACL", "SAVE")
     first.call("ACL", "SETUSER", "by-command", "on")
     assert second.call("ACL", "LOAD") == b"OK" and first.call("ACL", "USERS") == [b"default", b"joiner"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("file_first", [False, True])
+def test_an_edit_that_repeats_a_command_does_not_block_the_next_one(make_configured: Factory, file_first: bool) -> None:
+    conf = "requirepass {}\n".format
+    nodes = make_configured(conf("first"), password="first")
+    node = nodes[0]
+    baseline = node.folder / "nodes.conf.shared.aclfile"
+    before = baseline.read_text()
+    steps = [lambda: node.call("CONFIG", "SET", "requirepass", "second"),
+             lambda: (node.folder / "skein.conf").write_text(conf("second"))]
+    for step in steps[::-1] if file_first else steps:
+        step()
+    await_that(lambda: sum(line not in before for line in baseline.read_text().splitlines() if "default" in line))
+    for each in nodes:
+        log_in_as(each, "default", "third")
+    edit_and_restart(node, conf("third"))
+    await_only(nodes, "default", "third", "first", "second")
