@@ -451,8 +451,9 @@ def test_a_node_without_peers_can_give_up_its_last_slots(make_node: MakeNode, co
 @pytest.mark.slow
 def test_a_stopping_primary_waits_until_a_connected_replica_is_in_sync(make_node: MakeNode) -> None:
     primary, *voters, replica = form(make_node, 5, 1, **IN_SYNC, **PATIENT)
+    key = "{06S}"  # of slot 0
     replica.terminate()
-    primary.call("SET", KEYS[0], "newer")
+    primary.call("SET", key, "newer")
     await_in_sync(primary)
     for voter in voters:
         voter.freeze()
@@ -464,4 +465,4 @@ def test_a_stopping_primary_waits_until_a_connected_replica_is_in_sync(make_node
     for voter in voters:
         voter.process.send_signal(signal.SIGCONT)
     assert primary.wait() == 0 and "handed over to a replica" in primary.log_text(), logs([primary])
-    await_value(replica, KEYS[0], b"newer")
+    await_value(replica, key, b"newer")
