@@ -32,6 +32,15 @@ Lsn SumOfEnds(const FoundLog& log) {
   return sum;
 }
 
+bool HasKeys(const std::vector<std::unique_ptr<Shard>>& shards) {
+  for (const std::unique_ptr<Shard>& shard : shards) {
+    for (const uint32_t db : shard->database_ids()) {
+      if (shard->KeyCount(db) != 0) return true;
+    }
+  }
+  return false;
+}
+
 // An RDB file tells in whole seconds when it was saved. If that is the second in which the log ended, the file system
 // knows which came first, unless the file has been copied since: then it is taken for a second earlier or later.
 DumpHead Ordered(const DataSetOptions& options, const FoundLog& log, DumpHead dump) {
@@ -153,9 +162,10 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   const bool asks = log.off == 0 && shards != nullptr && !verdict.dump_in_log;
   if (asks && DumpHoldsTheSame(options, *shards)) return alone;
   if (verdict.newest == Newest::kReadFirst) return verdict;
-  // The file was saved beside another AOF, so somebody has put this one there.
-  const bool log_may_be_wanted =
-      options.append_only && known->noted && !known->listed && log.off == 0 && !log.untouched;
+  // If the file was saved beside another AOF, somebody has put this one there. Without that note, either may have been
+  // restored, and the times of the two do not say which.
+  const bool log_may_be_wanted = options.append_only && !known->listed && log.off == 0 && !log.untouched &&
+                                 (known->noted || (may_be_wanted && shards != nullptr && HasKeys(*shards)));
   if (verdict.newest == Newest::kLog ? may_be_wanted : log_may_be_wanted) return MayBeRestore(options);
   return verdict;
 }

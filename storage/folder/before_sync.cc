@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "storage/base/file.h"
+#include "storage/folder/known_snapshots.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/manifest.h"
 #include "storage/folder/ownership.h"
@@ -64,6 +65,8 @@ absl::StatusOr<bool> LinkDataFiles(const DataSetOptions& options, const std::str
   if (absl::Status status = fs->CreateDir(to); !status.ok()) return status;
   const absl::StatusOr<bool> aof = LinkAppendDir(options, JoinPath(to, options.append_dir));
   if (!aof.ok()) return aof.status();
+  if (absl::Status status = KnownSnapshots(options).LinkInto(JoinPath(to, options.append_dir)); !status.ok())
+    return status;
   const std::string& rdb_name = options.save.rdb_name;
   const absl::Status rdb = fs->Link(JoinPath(options.dir, rdb_name), JoinPath(to, rdb_name));
   if (!rdb.ok() && !absl::IsNotFound(rdb)) return rdb;

@@ -1,5 +1,7 @@
 #include "storage/folder/known_snapshots.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -37,6 +39,33 @@ absl::StatusOr<std::string> SnapshotLine(FileSystem* fs, const std::string& path
 
 bool ListsSnapshot(const std::string& list, const std::string& line) { return list.find("\n" + line) != list.npos; }
 
+struct Inode {
+  int64_t written_ns = 0, changed_ns = 0;  // mtime and ctime
+  std::string attributes = {};             // the other things whose change advances ctime
+};
+
+// Returns an empty description if the file is missing.
+Inode InodeOf(const std::string& path) {
+  struct stat info;
+  if (stat(path.c_str(), &info) != 0) return {};
+  const auto nanos = [](const timespec& time) { return int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec; };
+  return {nanos(info.st_mtim), nanos(info.st_ctim),
+          absl::StrCat(info.st_mode, " ", info.st_uid, " ", info.st_gid, " ", info.st_nlink)};
+}
+
+// Whether the RDB file has been written again with the same bytes since `note`, the lines of its lock file. No checksum
+// can show that, so the times do. They only ever cause a refusal, and they count only if the files beside it have kept
+// theirs, which rules out a copy or a chown of the directory.
+bool WasPutBack(const std::string& rdb_path, const std::string& list_path, const std::vector<std::string>& note) {
+  const Inode rdb = InodeOf(rdb_path), list = InodeOf(list_path), lock = InodeOf(SnapshotClaim::LockOf(rdb_path));
+  if (note.size() != 4 || note[2] != absl::StrCat(list.written_ns)) return false;
+  if (int64_t noted = 0; absl::SimpleAtoi(note[1], &noted) && rdb.written_ns > noted) return true;
+  // cp -p changes nothing but ctime.
+  const int64_t noted_at = lock.written_ns;
+  return rdb.changed_ns > noted_at && std::max(list.changed_ns, lock.changed_ns) <= noted_at &&
+         rdb.attributes == note[3];
+}
+
 }  // namespace
 
 KnownSnapshots::KnownSnapshots(FileSystem* fs, const std::string& dir, const std::string& aof_dir,
@@ -65,7 +94,9 @@ absl::Status KnownSnapshots::Record(const std::string& more) const {
   if (!line.ok()) return line.status();
   if (absl::Status status = Write(*line + more); !status.ok() || line->empty()) return status;
   // A note that is lost or torn matches no file, and the list then decides alone.
-  const std::string note = absl::StrCat(*line, fs_->ModifiedAt(rdb_path_), "\n", fs_->ModifiedAt(list_path_));
+  const Inode rdb = InodeOf(rdb_path_);
+  const std::string note =
+      absl::StrCat(*line, rdb.written_ns, "\n", InodeOf(list_path_).written_ns, "\n", rdb.attributes);
   const auto file = fs_->Open(SnapshotClaim::LockOf(rdb_path_), FileSystem::Mode::kReplace);
   if (file.ok()) (*file)->WriteAt(0, note).IgnoreError();
   return absl::OkStatus();
@@ -87,11 +118,7 @@ absl::StatusOr<SnapshotFacts> KnownSnapshots::Find() const {
   facts.listed = ListsSnapshot(*list, *line);
   facts.foreign = facts.tracked && !facts.listed;
   facts.noted = note.starts_with(*line);
-  // The two times only identify versions of their files. A copy of the directory changes both or neither.
-  const std::vector<std::string> noted = absl::StrSplit(note, '\n');
-  UnixMillis rdb_time = 0;
-  facts.put_back = facts.listed && facts.noted && noted.size() == 3 && absl::SimpleAtoi(noted[1], &rdb_time) &&
-                   fs_->ModifiedAt(rdb_path_) > rdb_time && absl::StrCat(fs_->ModifiedAt(list_path_)) == noted[2];
+  facts.put_back = facts.listed && facts.noted && WasPutBack(rdb_path_, list_path_, absl::StrSplit(note, '\n'));
   return facts;
 }
 
@@ -111,6 +138,12 @@ absl::Status KnownSnapshots::NoteStop(Lsn sum_of_ends) const {
   const absl::StatusOr<SnapshotFacts> facts = Find();
   if (!facts.ok() || !facts->tracked || facts->foreign || facts->put_back) return facts.status();
   return Record(absl::StrCat(kStoppedWord, sum_of_ends, "\n"));
+}
+
+absl::Status KnownSnapshots::LinkInto(const std::string& aof_dir) const {
+  if (list_path_.empty()) return absl::OkStatus();
+  const absl::Status linked = fs_->Link(list_path_, JoinPath(aof_dir, list_path_.substr(list_path_.rfind('/') + 1)));
+  return absl::IsNotFound(linked) ? absl::OkStatus() : linked;
 }
 
 absl::Status KnownSnapshots::Expect(const std::string& next) const {

@@ -41,6 +41,9 @@ class KnownSnapshots {
   absl::Status Prepare() const;
   // Durably adds the file at `next` to a list that exists. Call it before that file is renamed to the RDB file.
   absl::Status Expect(const std::string& next) const;
+  // Gives the list, if there is one, a hard link in a copy of the AOF directory. Call it whenever the RDB file gets
+  // one, because a change to that file alone looks like a restore.
+  absl::Status LinkInto(const std::string& aof_dir) const;
   // Records that the logs have been closed, so that any other RDB file must have appeared after their last write.
   absl::Status NoteStop(Lsn sum_of_ends) const;
 

@@ -132,6 +132,77 @@ def test_a_copy_of_the_latest_snapshot_needs_a_decision(make_node: Make, moved: 
     assert not set_aside(node) and follow_advice(node, moved).call("DBSIZE") == keys
 
 
+@pytest.mark.parametrize("cluster", ["no", "yes"])
+@pytest.mark.parametrize("latest", [False, True])
+def test_a_snapshot_that_is_put_back_with_its_times_needs_a_decision(make_node: Make, tmp_path: pathlib.Path,
+                                                                     cluster: str, latest: bool) -> None:
+    node = unset(make_node, cluster_enabled=cluster, **({"cluster_bootstrap": "yes"} if cluster == "yes" else {}))
+    node.start()
+    await_that(lambda: node.call("DEL", "key") == 0)
+    write(node)
+    node.call("SAVE")
+    harness.run(["cp", "-p", node.folder / "dump.rdb", tmp_path / "backup"])
+    write(node, 1, "mistake")
+    if not latest:
+        node.call("SAVE")
+    node.kill()
+    await_later_file_time(node)
+    harness.run(["cp", "-p", tmp_path / "backup", node.folder / "dump.rdb"])
+    follow_advice(node, "appendonlydir")
+    await_that(lambda: node.call("DBSIZE") == KEYS)
+
+
+@pytest.mark.parametrize("command", ["chmod o-r,g+w dump.rdb", "chown $(id -u) *", "chown -R $(id -u) .",
+                                     "ln dump.rdb backup"])
+def test_new_attributes_of_the_snapshot_are_no_restore(make_node: Make, command: str) -> None:
+    node = unset(make_node).start()
+    node.call("SAVE")
+    write(node)
+    node.kill()
+    await_later_file_time(node)
+    harness.run(["sh", "-c", 'cd "$0" && ' + command, node.folder])
+    assert node.start().call("DBSIZE") == KEYS
+
+
+def test_deleting_the_files_of_a_synchronization_is_no_restore(make_node: Make) -> None:
+    primary, node = unset(make_node).start(), unset(make_node).start()
+    write(primary)
+    write(node, 1, "old")
+    node.call("SAVE")
+    await_later_file_time(node)
+    node.call("REPLICAOF", "127.0.0.1", primary.port)
+    await_following(node, primary, KEYS)
+    node.kill()
+    shutil.rmtree(node.folder / "before-sync")
+    assert node.start().call("DBSIZE") == KEYS
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("keys", [0, KEYS])
+def test_after_a_crash_a_later_snapshot_replaces_only_an_empty_aof(make_node: Make, keys: int) -> None:
+    node, other = unset(make_node).start(), unset(make_node).start()
+    write(node, keys)
+    node.kill()
+    second = int(time.time())
+    await_that(lambda: int(time.time()) > second)  # A snapshot has its time in seconds.
+    write(other, 5, "other")
+    other.call("SAVE")
+    shutil.copy(other.folder / "dump.rdb", node.folder)
+    assert (follow_advice(node, "appendonlydir") if keys else node.start()).call("DBSIZE") == 5
+
+
+def test_a_restored_aof_is_recognized_without_the_lock_file(make_node: Make, tmp_path: pathlib.Path) -> None:
+    node = unset(make_node).start()
+    write(node)
+    shutil.copytree(node.folder / "appendonlydir", tmp_path / "backup")
+    node.call("FLUSHDB")
+    assert node.terminate() == 0
+    shutil.rmtree(node.folder / "appendonlydir")
+    (node.folder / "dump.rdb.lock").unlink()
+    (tmp_path / "backup").rename(node.folder / "appendonlydir")
+    assert follow_advice(node, "dump.rdb").call("DBSIZE") == KEYS
+
+
 def test_a_restore_that_is_followed_by_writes_needs_a_decision(make_node: Make) -> None:
     node = unset(make_node).start()
     write(node)
