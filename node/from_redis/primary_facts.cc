@@ -34,6 +34,7 @@ PrimaryFacts FactsOfInfo(std::string_view info) {
     if (name == "loading") facts.loading = value == "1";
     if (name == "aof_enabled") facts.has_aof = value == "1";
     if (name == "role") facts.is_replica = value == "slave";
+    if (name == "master_host" || name == "master_port") facts.upstream.append(value).push_back(' ');
     if (name == "master_link_status") facts.link_down = value != "up";
     if (name == "repl_backlog_first_byte_offset") facts.backlog_start = LeadingNumber(value) - 1;
     if (name == "master_replid") facts.position.replid = value;
@@ -93,7 +94,7 @@ bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy) {
   if (related && copy.exact && primary.previous.offset >= copy.position.offset) return false;
   // Neither new keys nor new settings make up for a loss.
   if (copy.refusing || (copy.promoted && !copy.failed_over)) return true;
-  if (IsCache(primary, copy.transient)) return false;
+  if (copy.from_cache) return false;
   if (related) {
     // A failover may give up writes. Its backlog goes back before the new history, which that of a restart cannot.
     const bool succeeded = primary.backlog_start >= 0 && primary.backlog_start < primary.previous.offset;
@@ -102,13 +103,17 @@ bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy) {
 
   // The IDs prove nothing. Offsets run on through failovers and expired backlogs, but a restart takes them back.
   const int64_t offset = primary.is_replica ? primary.backlog_start : primary.position.offset;
-  const bool runs_on = offset > 0 && (copy.failed_over || (copy.exact && offset >= copy.latest_offset));
+  const bool reaches = !copy.position.replid.empty() && offset >= copy.position.offset + (copy.exact ? 0 : 1);
+  const bool runs_on = offset > 0 && (copy.failed_over || reaches);
   if (primary.run_id.empty()) return !runs_on;
+  if (copy.failed_over) return copy.has_more_live_keys_than(2 * primary.keys);
+  // New writes can bring the offset of an outdated server back up before its replica synchronizes.
+  if (primary.is_replica) return !runs_on || !copy.explains_new_history;
   // An AOF has no offset. A primary without one has restarted, and would have shown that it continues the history.
-  if (!copy.failed_over && !primary.has_aof && !(primary.is_replica && runs_on)) return true;
+  if (!primary.has_aof || copy.same_process) return true;
   // Missing keys can still show a loss. Some may have expired or been deleted since.
   const bool lacks_a_tenth = 10 * primary.keys < 10 * primary.expiring_keys + 9 * copy.lasting_keys;
-  return (lacks_a_tenth && !copy.failed_over) || copy.has_more_live_keys_than(2 * primary.keys);
+  return lacks_a_tenth || copy.has_more_live_keys_than(2 * primary.keys);
 }
 
 }  // namespace skein::node

@@ -234,22 +234,25 @@ bool PsyncLink::Vet() {
   const DataOrigin own = origins.Of(0);
   const storage::Log* const log = host().log();
   if (facts_.run_id.empty()) facts_.position = announced_;
+  const bool paused_long = loop().now_mono_ms() - stream_ms_ >= int64_t{loop().config().repl_backlog_ttl} * 1000;
   const CopyFacts copy{
       .position = {own.redis.replid, own.redis.offset},
       .exact = !own.redis.replid.empty() &&
                (log == nullptr ? !own.from_file : PositionOfData({log->end(), log->history()}).end <= own.redis.lsn),
-      .latest_offset = std::max(own.redis.offset, position_.offset),
       .lasting_keys = origins.lasting_keys(),
       .refusing = own.kept(),
       .promoted = own.promoted(),
       .failed_over = own.failed_over,
-      .transient = IsTransient(loop().config()),
+      .from_cache = StaysCache(own.source, {facts_.transient}, IsTransient(loop().config())),
+      .same_process = own.run_id == Origin().run_id,
+      .explains_new_history = !position_.replid.empty() &&
+                              (facts_.upstream != upstream_ || (paused_long && loop().config().repl_backlog_ttl != 0)),
       .has_more_live_keys_than = [this](uint64_t limit) {
         const ShardGuard guard(loop().locks(), &host(), ShardGuard::Mode::kWait);
         return !guard || HasMoreLiveKeysThan(*host().shard(), limit);
       }};
   // A primary loses data only with its process, but a replica also when it synchronizes.
-  const bool unchanged = own.run_id == Origin().run_id && !facts_.is_replica;
+  const bool unchanged = copy.same_process && !facts_.is_replica && own.source.redis_id == facts_.run_id;
   Replacement relation = Replacement::kUnrelated;
   if (!announced_.replid.empty() && announced_.replid == position_.replid) {
     relation = Replacement::kSameData;
@@ -334,12 +337,12 @@ void PsyncLink::BeginCommands() {
   step_ = Step::kCommands;
   paused_ = false;
   reader_ = CommandReader();
-  commands_since_ms_ = loop().now_mono_ms();
+  stream_ms_ = commands_since_ms_ = loop().now_mono_ms();
+  upstream_ = facts_.upstream;
   status().heard_ms.store(commands_since_ms_);
   OriginBoard& origins = loop().copy().origins();
   const bool by_process = !facts_.run_id.empty() && !facts_.is_replica;
-  const ChainSource source{IsCache(facts_, IsTransient(loop().config())),
-                           by_process ? facts_.run_id : position_.replid};
+  const ChainSource source{facts_.transient, by_process ? facts_.run_id : position_.replid};
   // Replicas learn the source in their handshake.
   if (const std::string former = origins.Of(0).source.redis_id; !former.empty() && former != source.redis_id)
     loop().CloseSenders(0, "this node's primary has changed");
@@ -376,6 +379,7 @@ void PsyncLink::ApplyCommands() {
     socket_->Consume(*size);
     prefetched -= std::min(prefetched, *size);
     position_.offset += static_cast<int64_t>(*size);
+    stream_ms_ = socket_->received_ms();
     db_ = applier_->db();
   }
   // Pings advance the offset too, but a primary that lacks only those has lost nothing.

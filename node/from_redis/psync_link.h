@@ -78,6 +78,8 @@ class PsyncLink final : public RedisLink {
   RedisPosition position_, previous_;
   uint32_t db_ = 0;  // selected at position_
   storage::SkipLog skipped_;
+  std::string upstream_;   // PrimaryFacts::upstream when the stream last began
+  int64_t stream_ms_ = 0;  // when position_ last advanced, or the stream began
 
   Step step_ = Step::kDetached;
   std::string primary_name_;

@@ -31,17 +31,16 @@ storage::LogPosition OwnDataPosition(const FlowContext& context) {
   return log == nullptr ? storage::LogPosition() : PositionOfData({log->end(), log->history()});
 }
 
-ChainSource SourceOfAnswer(const FlowContext& context, const LogsyncAnswer& answer) {
-  // Release 0.5.0 does not say whether it saves its data, so it is taken to be configured like its replica.
-  return {answer.version >= kMessagesFlowVersion ? answer.transient : IsTransient(context.loop->config()),
-          answer.redis_id};
+ChainSource SourceOfAnswer(const LogsyncAnswer& answer) {
+  // Release 0.5.0 does not say whether it saves its data.
+  return {answer.version >= kMessagesFlowVersion ? answer.transient : std::nullopt, answer.redis_id};
 }
 
 // `answer` is that to an inquiry.
 Replacement JudgeByAnswer(const FlowContext& context, const DataOrigin& origin, const LogsyncAnswer& answer) {
   const Upstream& peer = context.link->upstream;
   if (!peer.id.empty()) return JudgeByHistory(origin, peer, answer.history);
-  const bool transient = SourceOfAnswer(context, answer).transient;
+  const bool transient = StaysCache(origin.source, SourceOfAnswer(answer), IsTransient(context.loop->config()));
   // A partly replaced copy cannot be kept. And disabling persistence after the loss does not excuse that loss.
   const bool expendable =
       context.host->loading() || (transient && !origin.kept() && (!origin.promoted() || origin.failed_over));
@@ -63,7 +62,7 @@ flow::Answered EventOfAnswer(const FlowContext& context, const LogsyncAnswer& an
   std::optional<Replacement> relation = JudgeByIdentity(origin, peer, answer.primary_id);
   if (!relation && answer.kind == LogsyncAnswer::Kind::kKnows) relation = JudgeByAnswer(context, origin, answer);
   OriginBoard& origins = context.loop->copy().origins();
-  origins.NoteOffer(SourceOfAnswer(context, answer));
+  origins.NoteOffer(SourceOfAnswer(answer));
   return {.kind = answer.kind,
           .run_id = answer.primary_id,
           .common = answer.common,

@@ -143,6 +143,21 @@ void CopyFiles::UpdateStandaloneOrigin(bool following) {
     origin_file_.Save({*origin}, kRedisMarkPeriodMs);
 }
 
+void CopyFiles::SavePromotion() {
+  copy_->origins().NotePromotion();
+  if (const std::optional<DataOrigin> origin = PrepareStandaloneOrigin()) origin_file_.Save({*origin}, /*period_ms=*/0);
+}
+
+void CopyFiles::AfterPromotionSaved(OriginFile::Done done) {
+  // A cache loses its writes in a restart anyway.
+  origin_file_.AfterSave([done = std::move(done), needed = !IsTransient(*node_->config())](const absl::Status& saved) {
+    if (saved.ok() || !needed) return done(absl::OkStatus());
+    done(absl::FailedPreconditionError(
+        "cannot record the promotion, so a restart could discard new writes: " + std::string(saved.message()) +
+        "; this node neither replicates nor accepts writes until you repeat the command or give it a primary"));
+  });
+}
+
 void CopyFiles::SaveRedisMark() {
   if (first_path_.empty() || copy_->origins().Of(0).redis.replid.empty()) return;
   if (const std::optional<DataOrigin> origin = PrepareStandaloneOrigin()) origin_file_.SaveAfterStop({*origin});

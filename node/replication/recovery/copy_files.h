@@ -32,6 +32,7 @@ class CopyFiles {
   // Loop 0. These write what has changed, in the background.
   void UpdateOrigins(const bus::Topology& topology);
   void UpdateStandaloneOrigin(bool following);
+  void SavePromotion();
   void UpdateFolderId(const bus::QuorumStatus& quorum, const role::Role& role) {
     kind_switch_.Tend(role, quorum.governed || quorum.state == bus::QuorumState::kOn);
   }
@@ -41,8 +42,8 @@ class CopyFiles {
     folder_id_.Clear();
     kind_switch_.OnReplaced();
   }
-  // See OriginFile::AfterSave.
-  void AfterSave(std::function<void()> done) { origin_file_.AfterSave(std::move(done)); }
+  // Calls `done`, on any thread, once SavePromotion has ended. After an error, the node must not accept writes.
+  void AfterPromotionSaved(OriginFile::Done done);
   void Stop() { origin_file_.Stop(); }
   // See FolderId.
   void OnClosed() { folder_id_.OnClosed(); }

@@ -26,10 +26,17 @@ inline constexpr char kRedisRunIdPrefix[] = "redis-";
 
 // The top of a chain of standalone replicas. Each link of the chain passes it on.
 struct ChainSource {
-  bool transient = false;  // It is a cache, which is expected to restart empty.
+  // It is a cache, which is expected to restart empty. nullopt: it does not say.
+  std::optional<bool> transient = {};
   // If it is Redis or Valkey: an ID under which its data only moves forward, so a later copy has every write.
   std::string redis_id = {};
 };
+
+// Whether a copy has come from a cache, and a cache offers to replace it. Both must hold, because a replica that saves
+// nothing may restart as an empty primary. A source that does not say is taken to be configured like this node.
+inline bool StaysCache(const ChainSource& copy, const ChainSource& offer, bool own_transient) {
+  return copy.transient.value_or(own_transient) && offer.transient.value_or(own_transient);
+}
 
 // How far the stream of a Redis or Valkey primary had been applied at the last write.
 struct RedisMark {

@@ -14,6 +14,7 @@ namespace skein::node {
 namespace {
 
 constexpr char kOriginHeader[] = "skein-data-origin 1";
+constexpr char kCacheWord[] = "cache";
 constexpr uint64_t kMaxOriginFileSize = 1 << 20;
 constexpr int64_t kOriginRetryMs = 1000;
 
@@ -22,7 +23,7 @@ int64_t UnixOffsetMs() { return ReadClockNanos(CLOCK_REALTIME) / 1'000'000 - Rea
 bool SameButForTime(const DataOrigin& a, const DataOrigin& b) {
   return a.shard_id == b.shard_id && a.primary_id == b.primary_id && a.run_id == b.run_id &&
          a.first_reign() == b.first_reign() && a.source.redis_id == b.source.redis_id &&
-         a.redis.replid == b.redis.replid;
+         a.source.transient == b.source.transient && a.redis.replid == b.redis.replid;
 }
 
 bool SameTime(const DataOrigin& a, const DataOrigin& b) {
@@ -30,10 +31,13 @@ bool SameTime(const DataOrigin& a, const DataOrigin& b) {
 }
 
 DataOrigin DecodeOrigin(const std::string& line, const std::vector<storage::Reign>& history, int64_t unix_offset_ms) {
-  const std::vector<std::string> words = absl::StrSplit(line, ' ');
+  std::vector<std::string> words = absl::StrSplit(line, ' ');
+  const bool from_cache = words.back() == kCacheWord;
+  if (from_cache) words.pop_back();
   int64_t unix_ms = 0;
   if ((words.size() != 5 && words.size() != 9) || !absl::SimpleAtoi(words[4], &unix_ms) || unix_ms < 0) return {};
   DataOrigin origin{words[0], words[1], words[2], {}, unix_ms - unix_offset_ms};
+  if (from_cache) origin.source.transient = true;
   if (words.size() == 9 && absl::SimpleAtoi(words[7], &origin.redis.offset) &&
       absl::SimpleAtoi(words[8], &origin.redis.lsn)) {
     origin.source.redis_id = words[5];
@@ -57,6 +61,7 @@ std::string EncodeOrigins(const std::vector<DataOrigin>& origins, int64_t unix_o
                     origin.current_ms + unix_offset_ms);
     if (const RedisMark& mark = origin.redis; !origin.source.redis_id.empty())
       absl::StrAppend(&text, " ", origin.source.redis_id, " ", mark.replid, " ", mark.offset, " ", mark.lsn);
+    if (origin.source.transient == true) absl::StrAppend(&text, " ", kCacheWord);
     text += "\n";
   }
   return text;
@@ -84,7 +89,7 @@ std::vector<DataOrigin> OriginFile::Load(const storage::DataSetOptions& options,
 
 void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
   const int64_t now = ReadMonoMs();
-  const bool retries = failing_.load() && now - saved_ms_ >= kOriginRetryMs;
+  const bool retries = failing_.load() && now - saved_ms_ >= std::min(period_ms, kOriginRetryMs);
   if (!retries && std::ranges::equal(origins, saved_, SameButForTime) &&
       (now - saved_ms_ < period_ms || std::ranges::equal(origins, saved_, SameTime))) {
     return StartWriter();
@@ -114,13 +119,15 @@ void OriginFile::SaveAfterStop(const std::vector<DataOrigin>& origins) {
   Run();
 }
 
-void OriginFile::AfterSave(std::function<void()> done) {
+void OriginFile::AfterSave(Done done) {
+  absl::Status status;
   {
     const storage::MutexLock lock(&mutex_);
     if (!stopped_ && thread_.joinable() && (writing_ || pending_.has_value()))
       return waiters_.push_back(std::move(done));
+    status = pending_.has_value() ? absl::UnavailableError("cannot start the thread that writes it") : last_write_;
   }
-  done();
+  done(status);
 }
 
 void OriginFile::StartWriter() {
@@ -161,13 +168,14 @@ void OriginFile::Run() {
         << status.message()
         << "; until this file can be written, a restart may leave this node unable to serve reads or be elected";
     failing_.store(!status.ok());
-    std::vector<std::function<void()>> waiters;
+    std::vector<Done> waiters;
     {
       const storage::MutexLock lock(&mutex_);
       writing_ = false;
+      last_write_ = status;
       if (!pending_.has_value()) waiters.swap(waiters_);
     }
-    for (const auto& done : waiters) done();
+    for (const auto& done : waiters) done(status);
   }
 }
 

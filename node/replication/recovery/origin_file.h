@@ -27,6 +27,8 @@ std::vector<DataOrigin> DecodeOrigins(std::string_view text, const std::vector<s
 
 class OriginFile {
  public:
+  using Done = std::function<void(const absl::Status&)>;
+
   OriginFile() = default;
   ~OriginFile() { Stop(); }
   OriginFile(const OriginFile&) = delete;
@@ -37,12 +39,12 @@ class OriginFile {
                                const std::vector<std::vector<storage::Reign>>& histories);
   // Loop 0. Writes in the background: at once if an origin has changed, and every `period_ms` if only its time or
   // position has.
-  // A failed write is repeated.
+  // A failed write is repeated after that period, or after a second if that is sooner.
   void Save(std::vector<DataOrigin> origins, int64_t period_ms);
   // Loop 0. The next Save writes to these paths.
   void MoveTo(const std::vector<std::string>& paths);
-  // Calls `done`, on any thread, once the write of what Save has queued has succeeded or failed.
-  void AfterSave(std::function<void()> done);
+  // Calls `done`, on any thread, with the result of writing what Save has last queued.
+  void AfterSave(Done done);
   // Completes the last write. Later calls of Save do nothing.
   void Stop();
   // Writes on the calling thread, once the loops have ended.
@@ -64,7 +66,8 @@ class OriginFile {
   std::vector<std::string> paths_ ABSL_GUARDED_BY(mutex_);
   std::optional<std::string> pending_ ABSL_GUARDED_BY(mutex_);  // a newer text replaces it
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false, writing_ ABSL_GUARDED_BY(mutex_) = false;
-  std::vector<std::function<void()>> waiters_ ABSL_GUARDED_BY(mutex_);
+  absl::Status last_write_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Done> waiters_ ABSL_GUARDED_BY(mutex_);
   storage::RetryTimer start_retry_ ABSL_GUARDED_BY(mutex_);
   storage::Thread thread_;  // started by the first write, under mutex_
 };

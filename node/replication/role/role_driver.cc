@@ -149,18 +149,15 @@ void RoleDriver::Do(const role::BeginReigns& effect) {
   const bool saves_promotion = !node_->config()->cluster_enabled && !waiting_.empty();
   const Done report = [this, saves_promotion, turn = effect.turn](const absl::Status& status) {
     if (status.ok()) storage::KillPoint("reign.durable");
-    const auto post = [this, turn, status] { Post(role::ReignsBegun{turn, status}); };
-    saves_promotion ? files_->AfterSave(post) : post();
+    const auto post = [this, turn](const absl::Status& result) { Post(role::ReignsBegun{turn, result}); };
+    saves_promotion&& status.ok() ? files_->AfterPromotionSaved(post) : post(status);
   };
   node_->PostToAll(begin, [this, ends, errors, report, saves_promotion, turn = effect.turn] {
     if (turn != machine_.turn()) return;
     if (const std::string error = std::ranges::max(*errors); !error.empty())
       return report(absl::FailedPreconditionError(error));
     storage::KillPoint("reign.begun");
-    if (saves_promotion) {
-      copy_->origins().NotePromotion();
-      files_->UpdateStandaloneOrigin(/*following=*/false);
-    }
+    if (saves_promotion) files_->SavePromotion();
     storage::Flows* const flows = node_->data().flows();
     flows == nullptr ? report(absl::OkStatus()) : flows->ListReigns(*ends, report);
   });

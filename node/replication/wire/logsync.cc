@@ -11,7 +11,8 @@ namespace {
 
 constexpr size_t kWords = 10;
 constexpr size_t kMaxAddress = 256;
-constexpr std::string_view kTransientSuffix = " transient", kRedisSourceWord = " redis ";
+constexpr std::string_view kTransientSuffix = " transient", kUndeclaredSuffix = " undeclared",
+                           kRedisSourceWord = " redis ";
 constexpr std::string_view kCommittedWord = " committed ";
 // What a manifest can say.
 constexpr uint64_t kMaxShards = 1024, kMaxDatabases = storage::kWholeDatabase - 1;
@@ -145,7 +146,8 @@ std::string EncodeAnswer(const LogsyncAnswer& a) {
     if (a.version >= kLeaseFlowVersion && a.committed != 0)
       absl::StrAppend(&line, std::string(kCommittedWord), a.committed);
   }
-  if (a.version >= kMessagesFlowVersion && a.transient) line += kTransientSuffix;
+  if (a.version >= kMessagesFlowVersion && a.transient != false)
+    line += a.transient.has_value() ? kTransientSuffix : kUndeclaredSuffix;
   if (a.version >= kMessagesFlowVersion && IsId(a.redis_id))
     absl::StrAppend(&line, std::string(kRedisSourceWord), a.redis_id);
   return line;
@@ -174,8 +176,13 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
     if (!IsId(a.redis_id)) return bad();
     line = line.substr(0, at);
   }
-  a.transient = a.version >= kMessagesFlowVersion && line.ends_with(kTransientSuffix);
-  if (a.transient) line.remove_suffix(kTransientSuffix.size());
+  if (a.version >= kMessagesFlowVersion && line.ends_with(kTransientSuffix)) {
+    a.transient = true;
+    line.remove_suffix(kTransientSuffix.size());
+  } else if (a.version >= kMessagesFlowVersion && line.ends_with(kUndeclaredSuffix)) {
+    a.transient.reset();
+    line.remove_suffix(kUndeclaredSuffix.size());
+  }
   const std::string_view id = TakeUntil(&line, ' ');
   if (!IsId(id)) return bad();
   a.primary_id = id;

@@ -76,10 +76,10 @@ struct LogsyncAnswer {
   std::string follows;  // kKnows: the node in the cluster that it follows, 40 hex digits; empty: none
   // kKnows: when the RDB file was saved from which the node started without a history; 0: none.
   storage::UnixMillis snapshot_ms = 0;
-  storage::Lsn committed = 0;  // kKnows, from version 9: the commit point of an elected primary; otherwise 0
-  bool transient = false;      // from version 9: see ChainSource
-  std::string redis_id;        // likewise
-  std::string primary_id;      // 40 hex digits
+  storage::Lsn committed = 0;             // kKnows, from version 9: the commit point of an elected primary; otherwise 0
+  std::optional<bool> transient = false;  // from version 9: see ChainSource
+  std::string redis_id;                   // likewise
+  std::string primary_id;                 // 40 hex digits
 };
 // A line without its end, as a status reply holds it.
 std::string EncodeAnswer(const LogsyncAnswer& answer);

@@ -116,7 +116,7 @@ TEST(Logsync, AnswersComeBack) {
     a.end = history.empty() ? 0 : 1234;
     a.history = history;
     a.follows = history.empty() ? "" : std::string(40, 'c');
-    a.transient = !history.empty();
+    a.transient = history.empty() ? std::nullopt : std::optional(true);
     a.redis_id = history.empty() ? "" : std::string(40, 'd');
     const auto back = DecodeAnswer(EncodeAnswer(a));
     ASSERT_TRUE(back.ok());

@@ -67,12 +67,47 @@ def test_an_outdated_top_does_not_erase_the_end_of_a_redis_chain(make_node: Make
     await_following(last, middle, KEYS)
 
 
-@pytest.mark.parametrize("event", ["restart", "aof", "cache", pytest.param("backlog", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("disguise", ["aof", "writes", "promotion"])
+def test_nothing_makes_an_outdated_top_pass_for_a_complete_one(make_node: Make, disguise: str) -> None:
+    top = redis(make_node)
+    middle = redis_below(make_node, top, **(SNAPSHOTS if disguise == "writes" else AOF))
+    last = below(make_node, middle)
+    write(top)
+    await_that(lambda: top.call("SAVE"))
+    write(top, 5, "later")
+    await_following(last, middle, KEYS + 5)
+    with frozen(last):
+        with frozen(middle):
+            top.kill()
+            write(top.start(), 50 if disguise == "writes" else 1, "new")
+        await_following(middle, top, top.call("DBSIZE"))
+        if disguise == "promotion":
+            middle.call("REPLICAOF", "NO", "ONE")
+    await_refusal(last, KEYS + 5)
+
+
+@pytest.mark.slow
+def test_the_end_of_a_redis_chain_follows_a_failover_at_the_top(make_node: Make) -> None:
+    top = redis(make_node)
+    middle, successor = redis_below(make_node, top), redis_below(make_node, top)
+    last = below(make_node, middle)
+    write(top)
+    await_following(successor, top, KEYS)
+    successor.call("REPLICAOF", "NO", "ONE")
+    write(top, 1, "unreplicated")
+    await_following(last, middle, KEYS + 1)
+    write(successor, 5, "later")
+    middle.call("REPLICAOF", "127.0.0.1", successor.port)
+    await_following(last, middle, KEYS + 5)
+
+
+@pytest.mark.parametrize("event", ["restart", "cache", pytest.param("backlog", marks=pytest.mark.slow)])
 def test_the_end_of_a_healthy_redis_chain_follows(make_node: Make, event: str) -> None:
-    directives = {"aof": AOF, "cache": TRANSIENT}.get(event, SNAPSHOTS)
-    top = redis(make_node, **directives)
+    directives = TRANSIENT if event == "cache" else SNAPSHOTS
+    top = redis(make_node, repl_ping_replica_period=3600, **directives)
     middle = redis_below(make_node, top, **directives)
-    last = below(make_node, middle, **directives)
+    last = below(make_node, middle, repl_backlog_ttl=1 if event == "backlog" else 3600, **directives)
     write(top)
     await_following(last, middle, KEYS)
     with frozen(middle):
@@ -96,6 +131,38 @@ def test_without_info_an_expired_backlog_is_no_loss(make_node: Make, kind: str, 
         expire_backlog(primary)
         write(primary, 5, "new")
     await_following(replica, primary, KEYS + 5)
+
+
+@pytest.mark.slow
+def test_without_info_a_crashed_replica_follows_after_the_backlog_has_expired(make_node: Make) -> None:
+    primary = redis(make_node, **COPIER)
+    replica = replica_of(make_node, primary, {**AOF, **AS_COPIER, "appendfsync": "always"})
+    origin = replica.folder / "dump.rdb.origin"
+    await_that(origin.exists)
+    earlier = origin.read_text()
+    write(primary, 1, "later")
+    await_that(lambda: any(b"later0" in log.read_bytes() for log in replica.folder.glob("appendonlydir/*/incr.*")))
+    replica.kill()
+    origin.write_text(earlier)  # The crash has come before the position of the last write was saved.
+    expire_backlog(primary)
+    await_following(replica.start(), primary, KEYS + 1)
+
+
+@pytest.mark.slow
+def test_without_info_a_successor_that_lacks_only_messages_is_followed(make_node: Make) -> None:
+    primary = redis(make_node, **COPIER)
+    successor = redis_below(make_node, primary, **COPIER)
+    replica = replica_of(make_node, primary, {**SNAPSHOTS, **AS_COPIER})
+    await_following(successor, primary, KEYS)
+    successor.call("REPLICAOF", "NO", "ONE")
+    primary.call("PUBLISH", "news", "x" * 1000)
+    redis_primary.await_offset(primary, replica)
+    primary.kill()
+    write(successor, 1, "later")
+    with successor.client() as client:
+        client.call("CONFIG", "SET", "port", primary.port)
+    successor.port = primary.port
+    await_following(replica, successor, KEYS + 1)
 
 
 @pytest.mark.parametrize("how", ["sentinel", "address", "address-without-info"])
@@ -172,6 +239,42 @@ def test_a_middle_node_without_persistence_protects_the_end(make_node: Make, kin
     top.start()
     await_following(middle.start(), top, 0)
     await_refusal(last, KEYS + 5)
+
+
+@pytest.mark.parametrize("kind", ["skein", "redis"])
+def test_a_middle_node_that_restarts_as_an_empty_primary_is_no_cache(make_node: Make, kind: str) -> None:
+    top = redis(make_node) if kind == "redis" else make_node(**SNAPSHOTS).start()
+    middle = redis(make_node, **TRANSIENT) if kind == "redis" else make_node(**TRANSIENT).start()
+    write(top)
+    middle.call("REPLICAOF", "127.0.0.1", top.port)
+    await_following(middle, top, KEYS)
+    last = below(make_node, middle, KEYS)
+    middle.kill()
+    middle.start()
+    await_refusal(last)
+    middle.call("REPLICAOF", "127.0.0.1", top.port)
+    await_following(last, middle, KEYS)
+
+
+@pytest.mark.parametrize("directives", [SNAPSHOTS, TRANSIENT], ids=["snapshots", "transient"])
+def test_each_node_of_a_chain_judges_a_top_with_unknown_settings(make_node: Make, directives: dict[str, Any]) -> None:
+    top = redis(make_node, rename_command=("CONFIG", "SETTINGS"))
+    middle = replica_of(make_node, top, TRANSIENT)
+    last = below(make_node, middle, KEYS, **directives)
+    wipe(top)
+    await_following(middle, top.start(), 0)
+    await_following(last, middle, 0) if directives is TRANSIENT else await_refusal(last)
+
+
+@pytest.mark.parametrize("kind", ["skein", "redis"])
+def test_a_restarted_replica_still_follows_a_cache(make_node: Make, kind: str) -> None:
+    cache = redis(make_node, **TRANSIENT) if kind == "redis" else make_node(**TRANSIENT).start()
+    replica = replica_of(make_node, cache)
+    await_that((replica.folder / "dump.rdb.origin").exists)
+    with stopped(replica):
+        cache.kill()
+        write(cache.start(), 5, "new")
+    await_following(replica, cache, 5)
 
 
 @pytest.mark.parametrize("kind", ["skein", "redis"])

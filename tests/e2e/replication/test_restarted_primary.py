@@ -347,16 +347,26 @@ def test_a_restarted_replica_of_redis_claims_no_offset(make_node: Make) -> None:
     assert int(replication(replica.start())["slave_repl_offset"]) <= 1
 
 
-def test_a_promotion_is_saved_once_the_file_can_be_written(make_node: Make) -> None:
+@pytest.mark.parametrize("remedy", ["repeat", "return"])
+def test_a_promotion_that_cannot_be_saved_fails(make_node: Make, remedy: str) -> None:
     primary = make_node(**SNAPSHOTS).start()
     promoted = replica_of(make_node, primary)
     file = promoted.folder / "dump.rdb.origin"
     await_that(file.exists)
     file.unlink()
     file.mkdir()
-    assert promoted.call("REPLICAOF", "NO", "ONE") == b"OK"
+    with pytest.raises(resp.Error, match="dump.rdb.origin.*repeat the command"):
+        promoted.call("REPLICAOF", "NO", "ONE")
+    with pytest.raises(resp.Error, match="READONLY"):
+        promoted.call("SET", "later", 1)
     file.rmdir()
-    await_that(lambda: file.exists() and " promoted " in file.read_text())
+    if remedy == "repeat":
+        assert promoted.call("REPLICAOF", "NO", "ONE") == b"OK" and " promoted " in file.read_text()
+        assert promoted.call("SET", "later", 1) == b"OK"
+    else:
+        follow(promoted, primary)
+        write(primary, 1, "later")
+        await_following(promoted, primary, KEYS + 1)
 
 
 @pytest.mark.parametrize("restart", ["clean", "crash", "emptied-redis"])
