@@ -249,7 +249,7 @@ def test_a_middle_node_that_restarts_as_an_empty_primary_is_no_cache(make_node: 
     middle.call("REPLICAOF", "127.0.0.1", top.port)
     await_following(middle, top, KEYS)
     last = below(make_node, middle, KEYS)
-    middle.kill()
+    wipe(middle)
     middle.start()
     await_refusal(last)
     middle.call("REPLICAOF", "127.0.0.1", top.port)
@@ -257,12 +257,14 @@ def test_a_middle_node_that_restarts_as_an_empty_primary_is_no_cache(make_node: 
 
 
 @pytest.mark.parametrize("directives", [SNAPSHOTS, TRANSIENT], ids=["snapshots", "transient"])
-def test_each_node_of_a_chain_judges_a_top_with_unknown_settings(make_node: Make, directives: dict[str, Any]) -> None:
+def test_a_restarted_middle_node_does_not_guess_for_the_end(make_node: Make, directives: dict[str, Any]) -> None:
     top = redis(make_node, rename_command=("CONFIG", "SETTINGS"))
     middle = replica_of(make_node, top, TRANSIENT)
     last = below(make_node, middle, KEYS, **directives)
+    middle.kill()
     wipe(top)
-    await_following(middle, top.start(), 0)
+    top.start()
+    await_following(middle.start(), top, 0)
     await_following(last, middle, 0) if directives is TRANSIENT else await_refusal(last)
 
 
