@@ -14,7 +14,7 @@ from support.lost_data import KEYS, await_following, write
 from support.replicas import caught_up, follow, replication
 from support.standalone_pairs import (AOF, SNAPSHOTS, TRANSIENT, Make, await_inquiries, await_refusal,
                                       repoint_as_sentinel, replica_of, wipe)
-from support.waits import await_that, poll_until
+from support.waits import await_that
 
 pytestmark = skein_only
 
@@ -59,10 +59,10 @@ def test_a_real_sentinel_promotes_the_last_copy_and_never_discards_it(make_node:
             primary.start()
             await_refusal(replica)
             replica.call("REPLICAOF", "NO", "ONE")
-            poll_until(lambda: replication(replica)["role"] == "slave", 60)
+            await_that(lambda: replication(replica)["role"] == "slave", timeout=60)
             await_refusal(replica)
             await_that(lambda: sentinel("FAILOVER", "m") == b"OK")
-            poll_until(lambda: replication(primary)["role"] == "slave", 60)
+            await_that(lambda: replication(primary)["role"] == "slave", timeout=60)
             await_following(primary, replica, KEYS)
         finally:
             running.kill()
