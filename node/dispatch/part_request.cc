@@ -7,8 +7,8 @@
 namespace skein::node {
 namespace {
 
-// The command's name, a word with the verb, the three flags and the patience, and then `id`, `about` and `skipped`.
-constexpr size_t kPartHeadWords = 5, kPatienceAt = 4;
+// The command's name, a word with the verb, the four flags and the patience, and then `id`, `about` and `skipped`.
+constexpr size_t kPartHeadWords = 5, kPatienceAt = 5;
 
 }  // namespace
 
@@ -22,12 +22,14 @@ std::optional<PartRequest> PartRequest::Parse(Args argv) {
                       .waits = head[1] == '1',
                       .watched = head[2] == '1',
                       .divisible = head[3] == '1',
+                      .writes = head[4] == '1',
                       .words = argv.subspan(kPartHeadWords)};
   return ParseInt64(head.substr(kPatienceAt), &request.patience_ms) ? std::optional(request) : std::nullopt;
 }
 
 std::vector<std::string_view> PartRequest::Encode(std::string* storage) const {
-  *storage = {static_cast<char>(verb), waits ? '1' : '0', watched ? '1' : '0', divisible ? '1' : '0'};
+  *storage = {static_cast<char>(verb), waits ? '1' : '0', watched ? '1' : '0', divisible ? '1' : '0',
+              writes ? '1' : '0'};
   *storage += std::to_string(patience_ms);
   std::vector<std::string_view> argv;
   argv.reserve(kPartHeadWords + words.size());

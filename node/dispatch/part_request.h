@@ -66,6 +66,7 @@ struct PartRequest {
   bool waits = false;      // It may wait for locked keys, for up to `patience_ms`.
   bool watched = false;    // The keys that the channel watches belong to the part.
   bool divisible = false;  // See kLarge.
+  bool writes = false;     // The transaction has a write command, perhaps only in another part.
   Args words = {};
 };
 

@@ -86,6 +86,8 @@ Outcome PartRunner::Begin(ClientSession& s, Prepared& p, const PartRequest& requ
     part.transaction.watch_id = s.transaction->watch_id;
     part.transaction.watched_slots = s.transaction->watched_slots;
   }
+  // The decision makes the other parts write, so whatever would refuse a script's write must refuse the decision.
+  if (request.writes) part.plan.flags |= kFlagWrite;
   if (const char* const error = parts_.transactions->MakePlan(part.transaction, &part.plan)) return refuse(error);
   if (request.verb == PartVerb::kPrepare) {
     if (!part.MayBePrepared()) return refuse("ERR Another node has sent a part that cannot be prepared");

@@ -215,6 +215,7 @@ Coordinator::Next Coordinator::Decide() {
   std::string participants;
   for (const NodePart& part : parts.first(parts.size() - 1))
     participants.append(participants.empty() ? "" : ",").append(part.shard_id);
+  const auto writes = [](const Operation::Piece& piece) { return (piece.command->spec->flags & kFlagWrite) != 0; };
   Add(parts.size() - 1, parts.back().node_id,
       {.verb = PartVerb::kDecide,
        .id = id_,
@@ -222,7 +223,8 @@ Coordinator::Next Coordinator::Decide() {
        .skipped = Terms(operation_.Skipped(), decide_before_ms_),
        .patience_ms = patience_ms_,
        .waits = layout_.in_order() && !options_.divisible,
-       .watched = parts.back().watches});
+       .watched = parts.back().watches,
+       .writes = std::ranges::any_of(operation_.pieces(), writes)});
   return Submit(Stage::kDecide);
 }
 

@@ -163,6 +163,22 @@ def test_one_full_shard_refuses_the_whole_write(nodes: Nodes, full: int) -> None
         nodes[full].call("CONFIG", "SET", "maxmemory", 0)
 
 
+@pytest.mark.parametrize("directive, code", [("maxmemory", "OOM"), ("min-replicas-to-write", "NOREPLICAS")])
+def test_a_shard_that_would_refuse_its_script_refuses_the_transaction(nodes: Nodes, directive: str, code: str) -> None:
+    debit, credit, _ = keys("account")
+    nodes[1].call("SET", credit, 0)  # An empty node is not full.
+    nodes[1].call("CONFIG", "SET", directive, 1)
+    try:
+        with pytest.raises(resp.Error, match=code):
+            nodes[1].call("INCR", credit)
+        with connect(nodes[3]) as client:
+            refusal = multi(client, ["DECR", debit], ["EVAL", "return redis.call('INCR', KEYS[1])", 1, credit])
+            assert client.call("MGET", debit, credit) == [None, b"0"]
+            assert refusal.code == "EXECABORT" and code in str(refusal)
+    finally:
+        nodes[1].call("CONFIG", "SET", directive, 0)
+
+
 @pytest.mark.core
 def test_a_pipeline_takes_effect_in_order(nodes: Nodes) -> None:
     """The writer raises the counters in order, and the reader reads them in reverse, so no later one is ahead."""
