@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "node/api/key_reach.h"
+#include "node/util/words.h"
 
 namespace skein::node {
 namespace {
@@ -20,7 +21,12 @@ CommandFootprint::Kind FindNames(const CommandSpec& spec, Args argv, std::vector
     return name == "psubscribe" || name == "punsubscribe" ? Kind::kPatterns : Kind::kChannels;
   }
   if (spec.keys.empty() || (spec.keys.front().flags & KeySpec::kNotKey) != 0) return Kind::kAnything;
-  return FindKeys(spec, argv, positions) && UsesOnlyItsKeys(spec) ? Kind::kKeys : Kind::kAnything;
+  const bool found = FindKeys(spec, argv, positions);
+  // Only the last destination is a key of the command, but the earlier ones name keys too.
+  for (uint32_t i = 1; name.starts_with("georadius") && i + 1 < argv.size(); ++i) {
+    if (IsWord(argv[i], "store") || IsWord(argv[i], "storedist")) positions->push_back(i + 1);
+  }
+  return found && UsesOnlyItsKeys(spec) ? Kind::kKeys : Kind::kAnything;
 }
 
 }  // namespace

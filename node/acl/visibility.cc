@@ -12,6 +12,12 @@ namespace {
 constexpr std::string_view kKeyspaceChannels = "__keyspace@", kKeyeventChannels = "__keyevent@";
 static_assert(kKeyspaceChannels.size() == kKeyeventChannels.size());
 
+// Whether the pattern can match keyspace notifications without spelling out their prefix, as __key*__:NAME does.
+bool MayNameAnyKey(std::string_view pattern) {
+  const size_t wildcard = pattern.find_first_of("*?[\\");
+  return wildcard < kKeyspaceChannels.size() && kKeyspaceChannels.starts_with(pattern.substr(0, wildcard));
+}
+
 }  // namespace
 
 Visibility::Visibility(const User& user)
@@ -56,11 +62,13 @@ Disclosure Visibility::OfCommand(CommandFootprint footprint) const {
   const Kind kind = footprint.kind();
   const bool of_channels = kind == Kind::kChannels || kind == Kind::kPatterns;
   if (of_channels ? unrestricted_ : all_keys_) return Disclosure::kEverything;
+  const bool trusted = all_keys_ || (user_ != nullptr && footprint.user_id() == user_->id());
   const auto shows = [&](std::string_view name) {
+    if (kind == Kind::kPatterns && !trusted && MayNameAnyKey(name)) return false;
     return of_channels ? ShowsChannel(name, kind == Kind::kPatterns) : ShowsKey(footprint.db(), name);
   };
   if (user_ == nullptr || !footprint.AllNames(shows)) return Disclosure::kNothing;
-  if (all_keys_ || footprint.user_id() == user_->id()) return Disclosure::kEverything;
+  if (trusted) return Disclosure::kEverything;
   return kind == Kind::kAnything ? Disclosure::kNothing : Disclosure::kArguments;
 }
 

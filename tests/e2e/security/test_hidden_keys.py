@@ -142,6 +142,21 @@ def test_the_command_logs_show_only_readable_arguments(node: harness.Node, log: 
         assert [[b"publish", REDACTED], NO_ADDRESS, b""] in shown
 
 
+@pytest.mark.parametrize("line", ["PSUBSCRIBE __key*__:%s", "PSUBSCRIBE __keyspace@0__:%s", "PSUBSCRIBE news *:%s",
+                                  "GEORADIUS app:1 0 0 1 km STORE %s STORE app:2",
+                                  "GEORADIUSBYMEMBER app:1 m 1 km STOREDIST %s STOREDIST app:2"])
+def test_patterns_and_unused_destinations_reveal_no_keys(node: harness.Node, line: str) -> None:
+    own, foreign = (line % "app:mine").encode().split(), (line % "secret").encode().split()
+    node.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+    with node.client() as other, as_app(node.client()) as app, as_app(node.client()) as reader:
+        other.call(*foreign)
+        app.call(*own)
+        await_that(lambda: all(words in [entry[3] for entry in node.call("SLOWLOG", "GET", -1)]
+                               for words in (own, foreign)))
+        shown = [entry[3] for entry in reader.call("SLOWLOG", "GET", -1)]
+        assert own in shown and foreign not in shown
+
+
 def test_a_monitor_sees_only_readable_commands(node: harness.Node) -> None:
     def line(monitor: resp.Client) -> bytes:
         return bytes(monitor.reply().split(b" ", 1)[1])
