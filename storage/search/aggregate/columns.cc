@@ -107,6 +107,7 @@ void Columns::StartGroups() {
 Output Columns::Finish(Plan& plan, bool as_json_arrays) {
   Output output;
   output.content.key_type = plan.load.key_type = definition_.key_type;
+  output.content.only_shown = true;
   output.content.whole = load_all_ && !grouped_;
   for (Property& property : properties_) {
     if (!property.shown) continue;

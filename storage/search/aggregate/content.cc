@@ -43,6 +43,11 @@ Value FromJson(const json::Value& value, bool as_number) {
   }
 }
 
+bool IsRoundedInteger(const json::Value& value) {
+  return value.type() == json::Type::kNumber && value.text().find_first_of(".eE") == std::string_view::npos &&
+         value.text() != "-0" && FromText(value.text(), /*as_number=*/true).ToText() != value.text();
+}
+
 struct ContentCopier {
   bool Charge(size_t bytes) { return memory.Add(bytes) && budget.Spend(WorkFor(bytes)); }
 
@@ -65,7 +70,8 @@ struct ContentCopier {
   bool AddMatch(const json::Value& match, ContentField::Form form, Value& value) {
     using enum ContentField::Form;
     const auto add = [&](std::string_view, const json::Value& element) {
-      if (element.type() != json::Type::kNull) value.AddElement(FromJson(element, form != kText));
+      const bool as_number = form != kText && !(request.only_shown && IsRoundedInteger(element));
+      if (element.type() != json::Type::kNull) value.AddElement(FromJson(element, as_number));
       if (!value.exists() && form != kElements) value = Value::Null();
       return memory.Add(sizeof(double));
     };
@@ -139,7 +145,7 @@ std::string ContentRequest::Encode() const {
 absl::StatusOr<ContentRequest> ContentRequest::Decode(std::string_view bytes, KeyType key_type) {
   PartDecoder in(bytes);
   const uint64_t whole = in.Integer(2);
-  ContentRequest request{key_type, {}, whole > 0, whole > 1};
+  ContentRequest request{key_type, {}, whole > 0, whole > 1, /*only_shown=*/true};
   request.fields.resize(in.Count(3));
   for (ContentField& field : request.fields) {
     field.identifier = in.String();

@@ -44,11 +44,14 @@ struct ContentRequest {
   // Selects the form of dialect 3, in which each value from a JSON document is an array.
   void UseJsonArrays();
   std::string Encode() const;
+  // Another node requests only values that it shows.
   static absl::StatusOr<ContentRequest> Decode(std::string_view bytes, KeyType key_type);
 
   KeyType key_type = KeyType::kHash;
   std::vector<ContentField> fields;
   bool whole = false, whole_in_array = false;
+  // No step computes with the values, so an integer that a double would round is kept as text.
+  bool only_shown = false;
 };
 
 struct Content {

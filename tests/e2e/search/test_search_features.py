@@ -103,3 +103,15 @@ def test_a_profile_shows_which_part_finds_nothing(make_node: Factory) -> None:
         assert [part["part"].decode() for part in parts] == lines
         assert [part["matches"] for part in parts] == [0, 20, 19, 11, 0, 0, 0]
     assert "QUERY" in error(node, "FT.PROFILE i SEARCH LIMITED QUERY")
+
+
+@pytest.mark.parametrize("sharded", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_loaded_json_integers_keep_their_digits(make_node: Factory, sharded: bool) -> None:
+    numbers = [7, 2**53 + 1, -2**63 - 1, 2**64 - 1, 10**30 + 1]
+    with proxies.connect(proxies.form(make_node)[0]) if sharded else standalone(make_node).client() as client:
+        client.call(*"FT.CREATE i ON JSON SCHEMA $.rank AS rank NUMERIC $.id AS id NUMERIC".split())
+        for rank, number in enumerate(numbers):
+            client.call("JSON.SET", rank, "$", '{"rank":%d,"id":%d,"other":%d}' % (rank, number, number))
+        rows = client.call(*"FT.AGGREGATE i * LOAD 2 @id $.other SORTBY 1 @rank".split())[1:]
+    for name in (b"id", b"$.other"):
+        assert [row[row.index(name) + 1] for row in rows] == [b"%d" % number for number in numbers]
