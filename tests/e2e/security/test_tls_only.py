@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 import shlex
+import socket
 from collections.abc import Callable
 from typing import Any
 
@@ -42,6 +43,11 @@ def make(make_node: Make, site: Site) -> Make:
 
 def implied(node: harness.Node) -> list[str]:
     return [node.call("CONFIG", "GET", name)[1].decode() for name in IMPLIED]
+
+
+def has_plain_connection(node: harness.Node) -> bool:
+    established = r":%04X \S+ 01 " % node.directives["port"]
+    return re.search(established, pathlib.Path("/proc/net/tcp").read_text()) is not None
 
 
 @pytest.mark.parametrize("directives, encrypted", [({}, True), ({"tls_cluster": "no"}, False)])
@@ -141,6 +147,50 @@ def test_closing_the_plain_port_leaves_nothing_unencrypted(make: Make) -> None:
         replica.call("CONFIG", "SET", "port", 0)
     replica.call("CONFIG", "SET", "port", 0, "tls-replication", "no")
     assert implied(replica)[1] == "no"
+
+
+def test_closing_the_plain_port_closes_its_connections(make: Make, make_node: Make, tmp_path: pathlib.Path) -> None:
+    plain, path = harness.free_port(), str(tmp_path / "s")
+    primary, secure_replica = make(cluster_enabled="no", unixsocket=path), make(cluster_enabled="no")
+    plain_replica = make_node(cluster_enabled="no")
+    primary.directives["port"] = plain
+    clusters.start([primary, secure_replica, plain_replica])
+    secure_replica.call("REPLICAOF", "127.0.0.1", primary.port)
+    plain_replica.call("REPLICAOF", "127.0.0.1", plain)
+    await_that(lambda: all(node.info("replication")["master_link_status"] == "up"
+                           for node in (secure_replica, plain_replica)))
+    with (resp.Client(plain) as operator, resp.Client(plain) as idle, resp.Client(plain) as subscriber,
+          resp.Client(plain) as blocked, primary.client() as secure, socket.socket(socket.AF_UNIX) as local):
+        local.connect(path)
+        idle.call("PING")
+        subscriber.call("SUBSCRIBE", "news")
+        blocked.send("BLPOP", "jobs", 0)
+        await_that(lambda: int(primary.info("clients")["blocked_clients"]) == 1)
+        assert operator.pipeline([["CONFIG", "SET", "port", 0], ["PING"]]) == [b"OK", b"PONG"]
+        assert [client.socket.recv(1) for client in (idle, subscriber, blocked)] == [b""] * 3
+        await_that(lambda: plain_replica.info("replication")["master_link_status"] == "down")
+        local.sendall(b"PING\r\n")
+        assert local.recv(7) == b"+PONG\r\n" and operator.call("PING") == b"PONG"
+        assert secure.pipeline([["SET", "key", 1], ["WAIT", 1, 0]]) == [b"OK", 1]
+        assert int(primary.info("stats")["sync_partial_ok"]) == 0
+
+
+def test_closing_the_plain_port_moves_forwarded_commands_to_tls(make: Make, site: Site) -> None:
+    nodes = [make(proxy_port=harness.free_port(), cluster_secret="0123456789abcdef" * 2) for _ in range(2)]
+    for node in nodes:
+        node.directives.update(port=harness.free_port(), cluster_port=node.port + 10000)
+    clusters.form(nodes)
+    entry, owner = nodes
+    with resp.Client(entry.directives["proxy_port"]) as before:
+        before.call("MSET", "a", 1, "b", 2)
+        assert has_plain_connection(owner)
+        for node in nodes:
+            node.call("CONFIG", "SET", "tls-cluster", "yes")
+        entry.call("CONFIG", "SET", "port", 0)
+        assert before.socket.recv(1) == b""
+    await_that(lambda: not has_plain_connection(owner))
+    with resp.Client(entry.directives["proxy_port"], context=site.context()) as after:
+        assert after.call("MGET", "a", "b") == [b"1", b"2"] and not has_plain_connection(owner)
 
 
 @pytest.mark.upgrade
