@@ -1,5 +1,6 @@
 #include "node/catalog/standby_state.h"
 
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -66,11 +67,13 @@ CatalogEdit EditInGeneration(uint64_t generation, CatalogEdit edit) {
 bool StandbyState::TakeRole(const CatalogEntries& entries, int64_t now_ms) {
   const StandbyRole role = StandbyRole::In(entries);
   CatalogEntries users = WithPrefix(entries, kUserPrefix);
+  static const auto* const no_rules = new auto(std::make_shared<const std::string>());
+  for (const auto& [name, mark] : WithPrefix(entries, kFollowedUserPrefix)) users.try_emplace(name, *no_rules);
   const storage::MutexLock lock(&mutex_);
   if (users != users_) {
     users_ = std::move(users);
     users_digest_ = 0;
-    for (const auto& [name, rules] : users_) users_digest_ += Digest64(Cat(name, " ", *rules));
+    for (const auto& [name, rules] : users_) users_digest_ += rules->empty() ? 0 : Digest64(Cat(name, " ", *rules));
   }
   if (role == role_) return false;
   LOG(INFO) << "the role of this cluster is now " << role.name << ", in generation " << role.generation;
@@ -84,14 +87,22 @@ bool StandbyState::TakeRole(const CatalogEntries& entries, int64_t now_ms) {
   return true;
 }
 
-bool StandbyState::Receive(Report report, int64_t now_ms) {
+StandbyState::Grant StandbyState::Receive(Report report, int64_t now_ms) {
   const storage::MutexLock lock(&mutex_);
   const bool taken = last_.turn != Turn::kLeave && last_.link != report.link && now_ms - reported_ms_ < kTurnMs;
-  if (taken && report.turn != Turn::kTake) return false;
+  if (report.link == displaced_) {
+    if (report.turn == Turn::kLinger) displaced_reported_ms_ = now_ms;
+    if (report.turn == Turn::kLeave || !taken) displaced_.clear();
+  }
+  if (taken && report.turn != Turn::kTake) return Grant::kRefused;
+  if (taken) {
+    displaced_ = last_.link;
+    displaced_reported_ms_ = reported_ms_;
+  }
   if (report.lag_ms >= 0) complete_ms_ = now_ms - report.lag_ms;
   reported_ms_ = now_ms;
   last_ = std::move(report);
-  return true;
+  return !displaced_.empty() && now_ms - displaced_reported_ms_ < kTurnMs ? Grant::kShared : Grant::kGranted;
 }
 
 StandbyState::Status StandbyState::status(int64_t now_ms) const {

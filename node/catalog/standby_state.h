@@ -20,6 +20,9 @@ inline constexpr char kStandbyNeedsSharedState[] =
     "this node belongs to a standby cluster, and would accept writes without the shared state. Keep "
     "cluster-shared-state yes until skein-admin promote has made the cluster writable";
 
+// A user has such an entry once it has been equal to the source's. Only those users are deleted with the source's.
+inline constexpr std::string_view kFollowedUserPrefix = "standby/followed/";
+
 struct StandbyRole {
   uint64_t serial = 0;           // counts the changes of the role
   std::string name = "primary";  // or "standby" or "yielding"
@@ -45,7 +48,13 @@ class StandbyState {
   // Other instances of the tool must wait for this long after a link's last report. This only avoids duplicate work.
   static constexpr int64_t kTurnMs = 3000;
 
-  enum class Turn : uint8_t { kAsk, kTake, kLeave };
+  enum class Turn : uint8_t { kAsk, kTake, kLeave, kLinger };
+  // The values are the replies to STANDBY REPORT.
+  enum class Grant : uint8_t {
+    kRefused = 0,  // It is another link's turn, so the report has been ignored.
+    kGranted = 1,
+    kShared = 2,  // The link from which the turn was taken is still sending its last steps.
+  };
   struct Report {
     std::string link;  // identifies one run of the tool
     Turn turn;
@@ -62,13 +71,13 @@ class StandbyState {
 
   // Returns whether the role has changed.
   bool TakeRole(const CatalogEntries& entries, int64_t now_ms);
-  // Returns false, and ignores the report, if it is another link's turn.
-  bool Receive(Report report, int64_t now_ms);
+  Grant Receive(Report report, int64_t now_ms);
 
   Status status(int64_t now_ms) const;
   StandbyGate gate() const;
   std::string note() const;
-  // The shared users by name, as of the last TakeRole, and a digest of them.
+  // The shared users by name, as of the last TakeRole, and a digest of them. A user that has followed another
+  // cluster's, and has since been deleted here, has empty rules and is not in the digest.
   CatalogEntries users() const;
   uint64_t users_digest() const;
 
@@ -79,6 +88,9 @@ class StandbyState {
   CatalogEntries users_ ABSL_GUARDED_BY(mutex_);
   uint64_t users_digest_ ABSL_GUARDED_BY(mutex_) = 0;
   Report last_ ABSL_GUARDED_BY(mutex_) = {"", Turn::kLeave, -1, ""};
+  // The link from which the turn was taken, until it leaves, and when it last showed that it was working.
+  std::string displaced_ ABSL_GUARDED_BY(mutex_);
+  int64_t displaced_reported_ms_ ABSL_GUARDED_BY(mutex_) = 0;
   int64_t reported_ms_ ABSL_GUARDED_BY(mutex_) = 0;
   int64_t complete_ms_ ABSL_GUARDED_BY(mutex_) = 0;  // The standby has all writes from before this time.
 };

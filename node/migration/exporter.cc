@@ -98,8 +98,10 @@ absl::Status Exporter::BeginScans(uint8_t level) {
     const uint64_t limit = parts.loop->config().output_replica.hard;
     host.shard()->migration().set_export(
         std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit, target->databases, level));
-    for (const std::string& note : host.shard()->standby_positions().Describe(*slots_))
-      host.shard()->migration().running_export()->AddStandbyNote(note);
+    for (const std::string& note : host.shard()->standby_positions().Describe(*slots_)) {
+      // A writable cluster has only seals, and each storage shard keeps its own.
+      if (parts.home->gate().standby.read_only()) host.shard()->migration().running_export()->AddStandbyNote(note);
+    }
     return host.shard()->migration().running_export()->CheckLevel(host.shard()->keyspace());
   };
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard)

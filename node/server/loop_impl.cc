@@ -11,6 +11,7 @@
 #include "node/replication/replication_service.h"
 #include "node/server/loop_group.h"
 #include "node/server/shared_parts.h"
+#include "node/server/standby_seal.h"
 
 namespace skein::node {
 
@@ -28,6 +29,8 @@ LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& s
               [this](ShardHost& host) {
                 memory_.Tick(host);
                 replication_.Tick(host);
+                if (host.shard()->standby_positions().empty() || loop_.draining() || home_.frozen()) return;
+                if (home_.LeadsShard()) DropStandbyPositionsWithoutRole(host, *node_->catalog(), loop_.now_unix_ms());
               }),
       search_(&loop_, &locks_, &home_, &shared->search),
       meter_(&loop_, &outbox_, &shared->command_logs, &shared->hot_keys, &shared->client_health, FindCommand,
@@ -103,6 +106,9 @@ void LoopImpl::OnGateChanged(const bus::Topology* before) {
     }
     publisher_.DropForeignChannels();
     forwarder_.OnTopology();
+  }
+  for (ShardHost* const host : home_.hosts()) {
+    if (!loop_.draining()) SealStandbyPositions(*host, *node_->catalog(), loop_.now_unix_ms());
   }
   migration_.OnGateChanged(before);
   blocking_.Review();

@@ -1,7 +1,6 @@
 #include "node/shards/shard_upkeep.h"
 
 #include "storage/shard/group_effects.h"
-#include "storage/shard/standby_slots.h"
 
 namespace skein::node {
 namespace {
@@ -12,15 +11,6 @@ constexpr uint32_t kExpireKeys = 32;
 constexpr int64_t kExpireSliceNanos = 200'000;
 constexpr uint64_t kExpirePauseMs = 1;
 constexpr uint32_t kSharedExpiryTries = 8;
-
-// The positions of a former standby become wrong once it accepts writes.
-void DropStandbyPositions(ShardHost& host, int64_t now_ms) {
-  storage::Shard& shard = *host.shard();
-  if (shard.standby_positions().empty() || !shard.expiration().enabled() || !shard.MayWrite().ok()) return;
-  host.BeginBackground(now_ms);
-  storage::RecordStandbyNote(shard, storage::StandbyPositions::DropNote(storage::SlotSet().set()));
-  host.EndBackground();
-}
 
 }  // namespace
 
@@ -51,7 +41,6 @@ void ShardUpkeep::TickShard(ShardHost& host) {
   host.Housekeep();
   if (!time_record_due_ || loop_->draining() || home_->frozen() || loop_->paused() || !home_->LeadsShard()) return;
   if (host.log() != nullptr) host.log()->AppendTime(loop_->now_unix_ms());
-  if (home_->gate().Open()) DropStandbyPositions(host, loop_->now_unix_ms());
 }
 
 bool ShardUpkeep::ExpireInLane(ShardHost& host, Expiry* expiry) {

@@ -93,6 +93,7 @@ void StandbyStatus(Call& call) {
   line("usable_databases", UsableDatabases(config));
   line("whole_databases", whole);
   line("retention_seconds", config.appendonly ? config.aof_retention_seconds : 0);
+  line("keeps_history", config.appendonly ? 1 : 0);  // for its known consumers
   line("record_level", int{storage::kEffectLevel});
   line("libraries", call.node->catalog()->applier().libraries_digest());
   line("indexes", Digest64(Join(EncodedIndexes(call), " ")));
@@ -147,7 +148,7 @@ void StandbyShareIndexes(Call& call) {
 void StandbyReport(Call& call) {
   constexpr size_t kMaxLinkBytes = 64, kMaxProblemBytes = 512;
   constexpr int64_t kMaxLagMs = int64_t{1} << 40;
-  constexpr std::string_view kTurns[] = {"ASK", "TAKE", "LEAVE"};
+  constexpr std::string_view kTurns[] = {"ASK", "TAKE", "LEAVE", "LINGER"};
   if (!HasGenerationOfRequest(call)) return;
   const auto* const turn =
       std::ranges::find_if(kTurns, [&](std::string_view word) { return IsWord(call.argv[4], word); });
@@ -158,7 +159,7 @@ void StandbyReport(Call& call) {
                               static_cast<StandbyState::Turn>(turn - std::begin(kTurns)), lag_ms,
                               std::string(call.argv[6].substr(0, kMaxProblemBytes))};
   for (char& c : report.problem) c = c >= ' ' && c <= '~' ? c : '?';
-  call.reply->Integer(call.node->catalog()->standby().Receive(std::move(report), ReadMonoMs()) ? 1 : 0);
+  call.reply->Integer(static_cast<int>(call.node->catalog()->standby().Receive(std::move(report), ReadMonoMs())));
 }
 
 void StandbyTunnel(Call& call) { call.node->replication()->BeginSync(call); }
@@ -182,7 +183,7 @@ constexpr uint32_t kLogsOnStandby = kOfStandby | kFlagMayReplicate;
 
 constexpr CommandSpec kStandbySubcommandRows[] = {
     WithSecrets(Secrets::kAll, OnAllShards("apply", -4, kLogsOnStandby, 0, SkipStandbyShard, StandbyApply)),
-    OnAllShards("checkpoint", 7, kLogsOnStandby, 0, SkipStandbyShard, StandbyAddCheckpoint),
+    OnAllShards("checkpoint", -7, kLogsOnStandby, 0, SkipStandbyShard, StandbyAddCheckpoint),
     OnSession("definitions", 2, kOfStandby | kFlagLocksAll, 0, StandbyDefinitions),
     OnSession("help", 2, kFlagLoading | kFlagStale, 0, StandbyHelp),
     OnSession("note", 2, kOfStandby | kFlagStale, 0, StandbyNote),

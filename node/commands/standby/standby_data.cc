@@ -45,6 +45,18 @@ class StandbyShards {
     return refusal.empty();
   }
 
+  // Like Admit. It also refuses if a seal in the logs shows that this node's role is outdated.
+  bool AdmitChange() {
+    if (!Admit()) return false;
+    const auto is_sealed = [](const Part& part) {
+      const auto first_slot = static_cast<uint16_t>(part.shard->index());
+      return part.shard->standby_positions().at(first_slot).generation > part.gate->standby.generation;
+    };
+    if (std::ranges::none_of(parts_, is_sealed)) return true;
+    call_.reply->Error("NOTSTANDBY This cluster has been promoted, although this node does not have its new role yet");
+    return false;
+  }
+
   std::vector<Part>& parts() { return parts_; }
   storage::StandbySlots& Of(uint16_t slot) { return parts_[slot % parts_.size()].slots; }
   bool Serves(uint16_t slot) const {
@@ -129,7 +141,7 @@ void StandbyApply(Call& call, std::span<const std::string_view> /*partials*/) {
   // After so many deletions in a storage shard, its other steps are postponed, so that readers get a turn.
   constexpr uint64_t kMaxFlushedKeys = 4096;
   StandbyShards shards(call);
-  if (!shards.Admit()) return;
+  if (!shards.AdmitChange()) return;
   const bool is_full = shards.IsFull();
   bool lacks_memory = false;
   const absl::StatusOr<std::string> steps = ExpandStandbySteps(call);
@@ -159,11 +171,12 @@ void StandbyApply(Call& call, std::span<const std::string_view> /*partials*/) {
 void StandbyAddCheckpoint(Call& call, std::span<const std::string_view> /*partials*/) {
   constexpr size_t kMaxKeptBytes = 2 * 17, kMaxTextBytes = size_t{4} << 20;
   StandbyShards shards(call);
-  if (!shards.Admit()) return;
+  if (!shards.AdmitChange()) return;
   const std::optional<storage::SlotSet> slots = storage::ParseSlotSet(call.argv[3]);
+  const std::optional<storage::SlotSet> passed = storage::ParseSlotSet(call.argv.size() > 7 ? call.argv[7] : "");
   const std::string_view kept = call.argv[5], text = call.argv[6];
-  if (!slots || kept.size() > kMaxKeptBytes || kept.find_first_not_of("0123456789abcdef,") != kept.npos ||
-      text.size() > kMaxTextBytes) {
+  if (!slots || !passed || (*passed & ~*slots).any() || call.argv.size() > 8 || kept.size() > kMaxKeptBytes ||
+      kept.find_first_not_of("0123456789abcdef,") != kept.npos || text.size() > kMaxTextBytes) {
     return call.reply->SyntaxError();
   }
   uint64_t digest = 0;
@@ -181,12 +194,18 @@ void StandbyAddCheckpoint(Call& call, std::span<const std::string_view> /*partia
     storage::RecordStandbyNote(*part.shard, drop);
     part.slots.AddCheckpoint(*slots, text, kept);
   }
+  for (uint16_t slot = 0; slot < storage::kSlots; ++slot) {
+    if (!passed->test(slot)) continue;
+    // Any step takes a slot past its checkpoints, and one without effects cannot fail.
+    const storage::SlotPosition at = shards.Of(slot).PositionOf(slot);
+    shards.Of(slot).Apply({slot, at.partial, at.id, at.id, {}}).IgnoreError();
+  }
   call.reply->Integer(1);
 }
 
 void StandbySetIndexes(Call& call, std::span<const std::string_view> /*partials*/) {
   StandbyShards shards(call);
-  if (!shards.Admit()) return;
+  if (!shards.AdmitChange()) return;
   if (Sharded(*call.config)) return call.reply->Error("ERR A sharded cluster needs STANDBY SHAREINDEXES");
   storage::IndexDefinitions wanted;
   if (!ParseStandbyIndexes(call, &wanted)) return;

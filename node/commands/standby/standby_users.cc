@@ -15,12 +15,9 @@
 namespace skein::node {
 namespace {
 
-// A user has such an entry once it has been equal to the source's. Only those users are deleted with the source's.
-constexpr std::string_view kFollowedUserPrefix = "standby/followed/";
-
 // Makes the standby's users those of the source, except where that could lock out its operators, link or replicas.
 struct FollowUsersEdit {
-  CatalogEntries wanted;       // by name
+  CatalogEntries wanted;       // by name; the rules of a user that the source has deleted are empty
   std::set<std::string> kept;  // These users never follow.
   const CommandSpec* command;  // STANDBY SETUSERS
   CommandTable commands;
@@ -37,8 +34,16 @@ struct FollowUsersEdit {
     const CatalogEntries present = WithPrefix(entries, kUserPrefix),
                          followed = WithPrefix(entries, kFollowedUserPrefix);
     CatalogEntries changes;
+    const auto remove = [&](const std::string& name) {
+      if (followed.contains(name)) changes[Cat(kFollowedUserPrefix, name)] = nullptr;
+      if (present.contains(name)) changes[Cat(kUserPrefix, name)] = nullptr;
+    };
     for (const auto& [name, rules] : wanted) {
       if (kept.contains(name)) continue;
+      if (rules->empty()) {
+        remove(name);
+        continue;
+      }
       const absl::StatusOr<UserRules> user = ParseSharedUser(name, *rules, commands);
       if (!user.ok()) return VerbatimRefusal(Cat("ERR The user ", name, " is invalid: ", TextOf(user.status())));
       const std::string described = user->Describe();
@@ -50,9 +55,7 @@ struct FollowUsersEdit {
       if (!followed.contains(name)) PutEntry(kFollowedUserPrefix, name, "yes", &changes);
     }
     for (const auto& [name, mark] : followed) {
-      if (wanted.contains(name) || kept.contains(name)) continue;
-      changes[Cat(kFollowedUserPrefix, name)] = nullptr;
-      if (present.contains(name)) changes[Cat(kUserPrefix, name)] = nullptr;
+      if (!wanted.contains(name) && !kept.contains(name)) remove(name);
     }
     return changes;
   }

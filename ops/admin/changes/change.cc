@@ -37,10 +37,11 @@ absl::Status CommittedChange::Read(const Transaction& transaction) {
     parts.push_back({part->log, begin, parsed_.effects.size()});
   }
   transaction_ = {};
+  notes_.clear();
   for (const std::string_view note : notes) {
-    if (note.starts_with(storage::kTransactionEvent))
-      transaction_ = storage::PendingTransactions::StepOf(note.substr(storage::kTransactionEvent.size())).second;
+    if (note.starts_with(storage::kTransactionEvent)) notes_.push_back(note.substr(storage::kTransactionEvent.size()));
   }
+  if (!notes_.empty()) transaction_ = storage::PendingTransactions::StepOf(notes_.back()).second;
   // The parts have different slots, so any interleaving is correct. This one brings the pieces of a flush together.
   for (bool again = true; std::exchange(again, false);) {
     for (Unread& part : parts) {

@@ -43,6 +43,8 @@ class CommittedChange {
   storage::UnixMillis time() const { return time_; }
   // The ID of the transaction across shards of which this is a part, or else empty.
   std::string_view transaction() const { return transaction_; }
+  // The notes of transactions across shards, without storage::kTransactionEvent.
+  const std::vector<std::string_view>& notes() const { return notes_; }
   // None if the transaction belongs to a migration.
   const std::vector<Operation>& operations() const { return operations_; }
   // The further slots that a consumer cannot rebuild after this change, if it has no valid copy of `stale`.
@@ -55,6 +57,7 @@ class CommittedChange {
 
   std::string id_;
   std::string_view transaction_;
+  std::vector<std::string_view> notes_;
   storage::UnixMillis time_ = 0;
   storage::ParsedEffects parsed_;
   std::vector<Operation> operations_;

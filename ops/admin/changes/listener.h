@@ -3,6 +3,7 @@
 #define SKEIN_OPS_ADMIN_CHANGES_LISTENER_H_
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,6 +40,10 @@ struct ShardProgress {
 class ChangeListener {
  public:
   virtual absl::Status OnChange(const CommittedChange& change) = 0;
+  // Receives CommittedChange::notes before OnChange, and also for a change without operations.
+  virtual absl::Status OnNotes(std::string_view /*shard_id*/, std::span<const std::string_view> /*notes*/) {
+    return absl::OkStatus();
+  }
   // These slots are no longer synced. Some of their changes may still be delivered.
   virtual absl::Status OnResync(const Slots& slots, ResyncReason why) = 0;
   // The logs of this shard cannot be read any further. OnResync follows for its slots.

@@ -70,6 +70,7 @@ absl::Status LiveReader::ReadAhead() {
 
 absl::Status LiveReader::OnTransaction(const Transaction& transaction) {
   RETURN_IF_ERROR(change_.Read(transaction));
+  if (!change_.notes().empty()) RETURN_IF_ERROR(context_.listener->OnNotes(transaction.shard_id, change_.notes()));
   if (change_.operations().empty()) return absl::OkStatus();
   if (context_.state.copies) {
     if (const std::optional<Slots> spoiled = change_.Spoils(context_.state.stale)) {

@@ -26,9 +26,17 @@ absl::Status AnotherLinkRuns(const Site& standby) {
 
 }  // namespace
 
-LinkReporter::~LinkReporter() {
+void LinkReporter::Linger() {
+  if (task_.status().ok() || Clock::now() < next_lingering_) return;
   task_.Stop();
-  if (started_) ReportEnd(standby_, "");
+  next_lingering_ = Clock::now() + kLinkReportPause;
+  if (const absl::StatusOr<Address> arbiter = standby_.FirstPrimary(); arbiter.ok())
+    SendLinkReport(standby_, {*arbiter}, "LINGER", -1, "");
+}
+
+void LinkReporter::Leave() {
+  task_.Stop();
+  if (std::exchange(started_, false)) ReportEnd(standby_, "");
 }
 
 void LinkReporter::ReportEnd(Site& standby, std::string_view problem) {
@@ -44,12 +52,12 @@ void LinkReporter::ReportEnd(Site& standby, std::string_view problem) {
 
 absl::Status LinkReporter::Start(bool displace) {
   ASSIGN_OR_RETURN(const Address arbiter, standby_.FirstPrimary());
-  ASSIGN_OR_RETURN(const Reply granted, SendLinkReport(standby_, {arbiter}, "ASK", -1, "").front());
-  if (granted.integer == 0) {
-    if (!displace) return AnotherLinkRuns(standby_);
-    RETURN_IF_ERROR(SendLinkReport(standby_, {arbiter}, "TAKE", -1, "").front().status());
-    // The other link stops at its next report. Starting earlier would be safe, but would make both start again.
-    RETURN_IF_ERROR(Sleep(2 * kLinkReportPause));
+  constexpr int64_t kRefused = 0, kShared = 2;
+  for (const char* turn = displace ? "TAKE" : "ASK";; turn = "ASK") {
+    ASSIGN_OR_RETURN(const Reply granted, SendLinkReport(standby_, {arbiter}, turn, -1, "").front());
+    if (granted.integer == kRefused) return AnotherLinkRuns(standby_);
+    if (granted.integer != kShared) break;
+    RETURN_IF_ERROR(Sleep(std::chrono::milliseconds(20)));
   }
   started_ = true;
   return task_.Start("report", kLinkReportPause, [this] { return Report(); });

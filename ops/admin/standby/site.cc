@@ -179,8 +179,10 @@ absl::Status CheckCanFollow(const Site& source, const Site& standby, Direction d
     return refuse("its databases or cluster-databases is lower");
   // The standby keeps its positions in the AOF, and becomes the source in a switchover.
   for (const Site* const site : {&source, &standby}) {
-    if (site->survey().Least("retention_seconds") == 0)
-      return refuse("every node of " + site->name() + " needs appendonly yes and aof-retention-seconds");
+    for (const SiteSurvey::Answer& node : site->survey().answers) {
+      if (node.Number("keeps_history") != 0 || node.Number("retention_seconds") != 0) continue;
+      return refuse(node.address.Text() + " needs appendonly yes, and with release 0.5.0 also aof-retention-seconds");
+    }
   }
   const int64_t needed = from.SumOfPrimaries("data_bytes"), room = to.SumOfPrimaries("maxmemory");
   if (to.Least("maxmemory") == 0 || to.SumOfPrimaries("slots") != kSlots || needed <= room) return absl::OkStatus();

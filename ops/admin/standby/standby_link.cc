@@ -77,9 +77,25 @@ absl::Status StandbyLink::Reach(link::Goal goal) {
 }
 
 absl::Status StandbyLink::Pump(bool wait) {
-  RETURN_IF_ERROR(reporter_.status());
+  if (absl::Status turn = reporter_.status(); !turn.ok()) {
+    Finish();
+    return turn;
+  }
   RETURN_IF_ERROR(sender_->Pump(wait));
   return Handle(link::Sent{Clock::now(), sender_->drained()});
+}
+
+void StandbyLink::Finish() {
+  constexpr std::chrono::seconds kMaxStall(2);
+  // The steps of a copy would only leave a slot partial.
+  for (Clock::time_point progressed = Clock::now(); sender_ && !copy_ && !sender_->drained();) {
+    const size_t before = machine_->queues().bytes();
+    reporter_.Linger();
+    if (Aborted() || Clock::now() - progressed >= kMaxStall || !sender_->Pump(/*wait=*/true).ok()) break;
+    if (machine_->queues().bytes() != before) progressed = Clock::now();
+  }
+  reporter_.Leave();
+  sender_.reset();
 }
 
 absl::Status StandbyLink::Handle(const link::Event& event) {
@@ -116,13 +132,18 @@ absl::Status StandbyLink::Perform(const link::ReplaceSlots& effect) {
   return Handle(link::Replaced{effect.slots});
 }
 
+absl::Status StandbyLink::Perform(const link::NoteCursor& /*effect*/) {
+  noted_ = {reader_->Cursor(), reader_->Progress()};
+  return absl::OkStatus();
+}
+
 absl::Status StandbyLink::Perform(const link::StoreCheckpoint& effect) {
   ++checkpoint_.number;
-  checkpoint_.cursor = reader_->Cursor();
-  checkpoint_.Note(reader_->Progress(), layout_.Covered(effect.slots), Clock::now(), storage::WallClock());
+  checkpoint_.cursor = noted_.cursor;
+  checkpoint_.Note(noted_.progress, layout_.Covered(effect.slots), Clock::now(), storage::WallClock());
   if (effect.settles) checkpoint_.history.Settle();
   const std::string text = checkpoint_.Text();
-  ASSIGN_OR_RETURN(const bool added, sender_->AddCheckpoint(effect.slots, text, effect.kept));
+  ASSIGN_OR_RETURN(const bool added, sender_->AddCheckpoint(effect.slots, text, effect.kept, effect.passed));
   if (added) RETURN_IF_ERROR(RemoveReplicatedCopies());
   return Handle(link::CheckpointStored{added ? std::optional(text) : std::nullopt});
 }
@@ -149,13 +170,14 @@ absl::Status StandbyLink::RemoveReplicatedCopies() {
 absl::Status StandbyLink::OnChange(const CommittedChange& change) {
   const uint64_t position = PositionAfter(change);
   absl::Status status;
-  const auto queue = [&](uint16_t slot, std::string_view bytes) {
-    status.Update(Handle(link::Changed{slot, position, bytes}));
+  const auto queue = [&](uint16_t slot, std::string_view bytes, bool spans_slots) {
+    status.Update(Handle(link::Changed{slot, position, bytes, spans_slots, change.transaction()}));
   };
   if (change.operations().size() == 1) {
+    const Operation& operation = change.operations().front();
     effect_.clear();
-    AppendAsEffect(change.operations().front(), &effect_);
-    layout_.ForEachHolder(change.operations().front(), [&](uint16_t slot) { queue(slot, effect_); });
+    AppendAsEffect(operation, &effect_);
+    layout_.ForEachHolder(operation, [&](uint16_t slot) { queue(slot, effect_, /*spans_slots=*/false); });
     if (effect_.capacity() > StepQueues::kBatchBytes) std::string().swap(effect_);
     return status;
   }
@@ -163,7 +185,7 @@ absl::Status StandbyLink::OnChange(const CommittedChange& change) {
   for (const Operation& operation : change.operations()) {
     layout_.ForEachHolder(operation, [&](uint16_t slot) { AppendAsEffect(operation, &effects[slot]); });
   }
-  for (const auto& [slot, bytes] : effects) queue(slot, bytes);
+  for (const auto& [slot, bytes] : effects) queue(slot, bytes, effects.size() > 1);
   return status;
 }
 

@@ -35,6 +35,7 @@ class StandbyLink final : private ChangeListener {
 
   // Both sites have been surveyed. They and `output` outlive this object.
   StandbyLink(Site* source, Site* standby, const Options& options, Output* output);
+  ~StandbyLink() { Finish(); }
   absl::Status Start();
 
   // Waits briefly for changes, passes them on, and adds a checkpoint when one is due.
@@ -46,6 +47,9 @@ class StandbyLink final : private ChangeListener {
 
  private:
   absl::Status OnChange(const CommittedChange& change) override;
+  absl::Status OnNotes(std::string_view shard_id, std::span<const std::string_view> notes) override {
+    return Handle(link::Noted{shard_id, notes});
+  }
   absl::Status OnResync(const Slots& slots, ResyncReason why) override;
   absl::Status OnSnapshot(const Slots& slots, storage::UnixMillis time) override;
   void OnLogEnd(const ShardProgress& shard) override;
@@ -60,12 +64,16 @@ class StandbyLink final : private ChangeListener {
   absl::Status Perform(const link::VetLostTail& effect);
   absl::Status Perform(const link::AwaitQueues& /*effect*/) { return AwaitRoom(0); }
   absl::Status Perform(const link::ReplaceSlots& effect);
+  absl::Status Perform(const link::NoteCursor& effect);
   absl::Status Perform(const link::StoreCheckpoint& effect);
   absl::Status Perform(const link::AwaitReplicas& effect);
   absl::Status Perform(const link::Report& effect);
   static absl::Status Perform(const link::Fail& effect) { return effect.status; }
 
   absl::Status Pump(bool wait);
+  // Sends the queued steps for as long as the standby takes them, because it may have a part of a transaction among
+  // them. It then gives up the turn.
+  void Finish();
   // Sends steps, while a snapshot is being delivered, until at most so many bytes are queued.
   absl::Status AwaitRoom(size_t bytes);
   absl::Status ReplaceSlot(uint16_t slot);
@@ -73,6 +81,12 @@ class StandbyLink final : private ChangeListener {
   // Stores a refusal of the guard in the standby, so that no later link continues without an operator's consent.
   absl::Status Remember(const absl::Status& verdict);
   absl::Status CheckEarlierRefusal();
+
+  // The reader's state at one moment.
+  struct NotedCursor {
+    ChangeCursor cursor;
+    std::vector<ShardProgress> progress;
+  };
 
   Site &source_, &standby_;  // as surveyed before the link began
   const Options options_;
@@ -82,6 +96,7 @@ class StandbyLink final : private ChangeListener {
   std::optional<link::LinkMachine> machine_;  // It is empty before Start.
   std::optional<StepSender> sender_;          // It sends the steps of `machine_`, and is empty before Start.
   LinkCheckpoint checkpoint_;                 // It is the last one that was sent, but its history can be newer.
+  NotedCursor noted_;                         // for the next checkpoint
   HistoryGuard guard_{&source_, &checkpoint_.history};
   ObstacleWatch outages_{"standby", std::nullopt, &output_};  // It warns of a shard that cannot be read.
   std::unique_ptr<LiveReader> reader_;                        // It is null before Start.

@@ -164,7 +164,8 @@ std::string StepSender::Problem() const {
   return "";
 }
 
-absl::StatusOr<bool> StepSender::AddCheckpoint(const Slots& slots, std::string_view text, std::string_view kept) {
+absl::StatusOr<bool> StepSender::AddCheckpoint(const Slots& slots, std::string_view text, std::string_view kept,
+                                               const Slots& passed) {
   std::vector<Primary*> asked;
   for (auto& [address, primary] : primaries_) {
     const Slots own = slots & primary.slots;
@@ -173,8 +174,11 @@ absl::StatusOr<bool> StepSender::AddCheckpoint(const Slots& slots, std::string_v
       RETURN_IF_ERROR(Abandon(primary, connected));
       continue;
     }
-    primary.connection->Queue({"STANDBY", "CHECKPOINT", generation_, storage::SlotSetText(own),
-                               std::to_string(queues_.Digest(own)), kept, text});
+    const std::string reached = storage::SlotSetText(own), later = storage::SlotSetText(own & passed),
+                      digest = std::to_string(queues_.Digest(own));
+    Words command = {"STANDBY", "CHECKPOINT", generation_, reached, digest, kept, text};
+    if (!later.empty()) command.push_back(later);
+    primary.connection->Queue(command);
     primary.connection->Flush().IgnoreError();  // Receive returns the error again.
     asked.push_back(&primary);
   }

@@ -36,7 +36,8 @@ class StepSender {
   std::string Problem() const;
 
   // Call it when drained. Returns false if some of the slots could not be reached.
-  absl::StatusOr<bool> AddCheckpoint(const Slots& slots, std::string_view text, std::string_view kept);
+  absl::StatusOr<bool> AddCheckpoint(const Slots& slots, std::string_view text, std::string_view kept,
+                                     const Slots& passed = {});
   // Call it after AddCheckpoint has returned true. Returns whether every replica in `map` that has not failed has
   // received that checkpoint in time.
   absl::StatusOr<bool> AwaitReplicas(const ClusterMap& map, std::chrono::milliseconds timeout);

@@ -35,6 +35,13 @@ bool IsRefusalOfUsers(const absl::Status& status) {
 // A node of release 0.5.0 reports neither users nor settings.
 bool ReportsUsers(const SiteSurvey::Answer& answer) { return !InfoField(answer.text, "users").empty(); }
 
+// The default user exists even without rules.
+bool IsDeleted(const std::string& name, const std::string& rules) { return rules.empty() && name != "default"; }
+
+bool IsEnabled(const std::string& name, const std::string& rules) {
+  return !IsDeleted(name, rules) && std::ranges::count(Split(rules, " "), "off") == 0;
+}
+
 std::set<std::string> ValuesOf(const SiteSurvey& survey, const char* directive) {
   std::set<std::string> values;
   for (const SiteSurvey::Answer& answer : survey.answers) values.insert(Quote(InfoField(answer.text, directive)));
@@ -78,9 +85,16 @@ absl::StatusOr<std::vector<std::string>> DifferencesOfUsers(Site& source, Site& 
   for (const auto& [name, rules] : *ours) {
     const std::vector<std::string_view> words = Split(rules, " ");
     // A link has a login of its own for each cluster.
-    if (std::ranges::count(words, "off") != 0 || std::ranges::count(words, "+standby") != 0) continue;
+    if (std::ranges::count(words, "+standby") != 0) continue;
     const auto other = theirs->find(name);
-    if (other == theirs->end()) {
+    if (!IsEnabled(name, rules)) {
+      if (other != theirs->end() && IsEnabled(name, other->second)) {
+        differences.push_back(
+            fmt::format("the user {} has been deleted or disabled, but can log in to {}", Quote(name), standby.name()));
+      }
+      continue;
+    }
+    if (other == theirs->end() || IsDeleted(name, other->second)) {
       differences.push_back(fmt::format("the user {} does not exist in {}", Quote(name), standby.name()));
     } else if (other->second != rules) {
       differences.push_back(fmt::format("the user {} has other passwords or rules in {}", Quote(name), standby.name()));

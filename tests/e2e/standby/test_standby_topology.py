@@ -160,6 +160,15 @@ def test_lost_history_is_copied_again(make_node: Factory, start_link: Factory) -
     assert standby.call("KEYS", "*") == [b"{b}3"]
 
 
+def test_the_source_keeps_its_history_without_a_retention_time(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node, aof_retention_seconds=0)
+    start_link(source, standby).stop()
+    for _ in range(2):
+        source.call("INCR", KEY)
+        retention.rewrite(source)
+    assert start_link(source, standby).copies() == 0 and standby.call("GET", KEY) == b"2"
+
+
 def write_a_large_slot_without_history(source: harness.Node) -> None:
     typed_keys.call_all(source, [["SET", "{b}%d" % index, os.urandom(100_000)] for index in range(120)])
     retention.drop_history(source)

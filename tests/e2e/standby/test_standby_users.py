@@ -1,5 +1,7 @@
 """The users of a standby follow its source's, and a switchover names the differences that remain."""
 
+import pathlib
+
 import pytest
 
 from conftest import skein_only
@@ -28,6 +30,30 @@ def test_users_follow_in_both_directions(make_node: Factory, start_link: Factory
     await_that(lambda: accepts(east, "monitor", "own"))
     west.call("ACL", "DELUSER", "app")
     await_that(lambda: east.call("ACL", "GETUSER", "app") is None)
+
+
+def test_a_user_deleted_after_a_promotion_stays_deleted_on_the_way_back(make_node: Factory, start_link: Factory,
+                                                                        tmp_path: pathlib.Path) -> None:
+    east, west = single_nodes(make_node)
+    east.call("ACL", "SETUSER", "app", "on", ">word", "~*", "+@read")
+    start_link(east, west).stop()
+    admin("promote", at(west), "--accept-data-loss")
+    west.call("ACL", "DELUSER", "app")
+    admin("rejoin", at(west), at(east), "--save-to", str(tmp_path / "unsent"))
+    link = start_link(west, east, "--keep-users")
+    assert "deleted or disabled" in admin("switchover", at(west), at(east), code=2)
+    link.stop()
+    start_link(west, east)
+    admin("switchover", at(west), at(east))
+    assert not accepts(east, "app", "word")
+
+
+def test_a_switchover_names_a_disabled_user_that_the_standby_admits(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node)
+    for node, state in (source, "off"), (standby, "on"):
+        node.call("ACL", "SETUSER", "app", state, ">word", "~*", "+@read")
+    start_link(source, standby, "--keep-users")
+    assert "deleted or disabled" in admin("switchover", at(source), at(standby), code=2)
 
 
 def test_the_standby_keeps_its_administrators_and_its_own_users(make_node: Factory, start_link: Factory) -> None:

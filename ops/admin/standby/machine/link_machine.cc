@@ -31,6 +31,9 @@ Effects LinkMachine::Handle(const Event& event) {
 
 void LinkMachine::Unfollow(const SlotSet& slots, std::string_view why, Effects& effects) {
   effects.emplace_back(CopyAgain{slots, slots & followed_, why});
+  if (slots.none()) return;
+  Queue(held_.ReleaseAll());
+  passed_.reset();
   followed_ &= ~slots;
   resume_.Forget(slots);
 }
@@ -42,8 +45,25 @@ void LinkMachine::On(const Opened& event, Effects& effects) {
 
 void LinkMachine::On(const Changed& event, Effects& /*effects*/) {
   DCHECK(phase_ == Phase::kReading) << "the reader must not advance while a checkpoint is being added";
-  if (followed_[event.slot] && !resume_.Skips(event.slot, event.position))
-    queues_.Add(event.slot, event.position, event.effects, /*partial=*/false, queued_);
+  if (!followed_[event.slot]) return;
+  const bool is_part = !event.transaction.empty();
+  const uint64_t group = is_part ? HeldChanges::GroupOf(event.transaction) : event.position;
+  if (resume_.Skips(event.slot, event.position)) return held_.Excuse(group);
+  if (held_.Holds(event.slot) || ((is_part || event.spans_slots) && FollowsAll()))
+    return held_.Add({event.slot, event.position, std::string(event.effects), group, queued_});
+  queues_.Add(event.slot, event.position, event.effects, /*partial=*/false, queued_);
+  if (passed_) passed_->set(event.slot);
+}
+
+void LinkMachine::On(const Noted& event, Effects& /*effects*/) {
+  if (FollowsAll()) held_.Note(event.shard, event.notes);
+}
+
+void LinkMachine::Queue(const std::vector<HeldChanges::Change>& changes) {
+  for (const HeldChanges::Change& change : changes) {
+    queues_.Add(change.slot, change.position, change.effects, /*partial=*/false, change.complete);
+    if (passed_ && !change.precedes_mark) passed_->set(change.slot);
+  }
 }
 
 void LinkMachine::On(const Lost& event, Effects& effects) {
@@ -95,18 +115,28 @@ void LinkMachine::On(const Read& event, Effects& effects) {
     Unfollow(resume_.TakeDiverged(), "the source's log does not have their last change", effects);
   }
   if (phase_ != Phase::kReading) return;
-  if (goal_ == Goal::kCatchUp && queued_ > goal_since_ && followed_ == options_.holders) {
+  Queue(held_.Release(event.now, event.delivered_until));
+  if (goal_ == Goal::kCatchUp && std::min(queued_, held_.Oldest()) > goal_since_ && FollowsAll()) {
     phase_ = Phase::kFlushing;
-  } else if (event.now >= next_checkpoint_ && MayCheckpoint()) {
-    BeginDraining(event.now);
+  } else if ((passed_ || event.now >= next_checkpoint_ || goal_ == Goal::kConfirm) && MayCheckpoint()) {
+    AdvanceCheckpoint(event.now, effects);
   }
+}
+
+void LinkMachine::AdvanceCheckpoint(LinkTime now, Effects& effects) {
+  if (!passed_) {
+    passed_.emplace();
+    held_.Mark();
+    effects.emplace_back(NoteCursor{});
+  }
+  if (!held_.HasMarked()) BeginDraining(now);
 }
 
 void LinkMachine::On(const Sent& event, Effects& effects) {
   if (event.now >= next_report_) {
     next_report_ = event.now + std::chrono::milliseconds(20);
-    complete_ = std::min(queued_, queues_.Oldest());
-    if (followed_ != options_.holders || complete_ == LinkTime()) complete_.reset();
+    complete_ = std::min({queued_, held_.Oldest(), queues_.Oldest()});
+    if (!FollowsAll() || complete_ == LinkTime()) complete_.reset();
     if (complete_) options_.accept_emptied_source = false;
     effects.emplace_back(Report{});
   }
@@ -137,7 +167,7 @@ void LinkMachine::ContinueDraining(const Sent& event, Effects& effects) {
   const bool settles = event.now >= next_settling_;
   if (settles) next_settling_ = event.now + kSettlingPause;
   phase_ = Phase::kStoring;
-  effects.emplace_back(StoreCheckpoint{followed_, fmt::format("{}", fmt::join(resume_.kept, ",")), settles});
+  effects.emplace_back(StoreCheckpoint{followed_, *passed_, fmt::format("{}", fmt::join(resume_.kept, ",")), settles});
 }
 
 void LinkMachine::On(const CheckpointStored& event, Effects& effects) {
@@ -152,6 +182,7 @@ void LinkMachine::On(const CheckpointStored& event, Effects& effects) {
 
 void LinkMachine::EndCheckpoint(bool added, Effects& effects) {
   phase_ = Phase::kReading;
+  passed_.reset();
   if (goal_ == Goal::kCheckpoint) goal_.reset();
   if (goal_ != Goal::kConfirm) return;
   if (added) {
@@ -176,7 +207,10 @@ void LinkMachine::On(const Pursue& event, Effects& effects) {
   goal_ = event.goal;
   goal_since_ = event.now;
   if (event.goal == Goal::kCatchUp) return;
-  MayCheckpoint() ? BeginDraining(event.now) : EndCheckpoint(/*added=*/false, effects);
+  if (MayCheckpoint()) AdvanceCheckpoint(event.now, effects);
+  // A link that is ending reads no further, so it cannot wait for the rest of a transaction.
+  if (!MayCheckpoint() || (event.goal == Goal::kCheckpoint && held_.HasMarked()))
+    EndCheckpoint(/*added=*/false, effects);
 }
 
 }  // namespace skein::admin::link

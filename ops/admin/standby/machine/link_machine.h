@@ -1,6 +1,6 @@
 // The decisions of a standby link, as a state machine without I/O, threads or clocks: events in, effects out.
 //
-//   kReading --a checkpoint is due--> kDraining --> kStoring --for Goal::kConfirm--> kAwaitingReplicas
+//   kReading --no change before the noted cursor is held--> kDraining --> kStoring --for kConfirm--> kAwaitingReplicas
 //            --Goal::kCatchUp has been read--> kFlushing
 //
 // Every phase leads back to kReading. All slots here are holders of positions (../README.md).
@@ -10,12 +10,14 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <variant>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "ops/admin/standby/machine/held_changes.h"
 #include "ops/admin/standby/machine/resume_slots.h"
 #include "ops/admin/standby/machine/step_queues.h"
 #include "storage/shard/standby_steps.h"
@@ -41,6 +43,13 @@ struct Changed {
   uint16_t slot;
   uint64_t position;
   std::string_view effects;
+  bool spans_slots = false;           // Other slots have a change with the same position.
+  std::string_view transaction = {};  // the ID of the transaction across shards of which it is a part
+};
+// The reader has delivered the transaction notes of a change. Its Changed events follow.
+struct Noted {
+  std::string_view shard;
+  std::span<const std::string_view> notes;
 };
 // The reader will miss changes of these slots until it delivers a snapshot of them.
 struct Lost {
@@ -86,7 +95,7 @@ struct Pursue {
   LinkTime now;
   Goal goal;
 };
-using Event = std::variant<Opened, Changed, Lost, SnapshotBegun, SnapshotRead, Copied, Replaced, Read, Sent,
+using Event = std::variant<Opened, Changed, Noted, Lost, SnapshotBegun, SnapshotRead, Copied, Replaced, Read, Sent,
                            CheckpointStored, ReplicasAnswered, Pursue>;
 
 // ---- Effects. The driver performs them in order, and abandons the link if one fails.
@@ -111,9 +120,12 @@ struct AwaitQueues {};
 struct ReplaceSlots {
   SlotSet slots;
 };
-// Stores the reader's cursor for these slots.
+// Remembers the reader's cursor.
+struct NoteCursor {};
+// Stores the cursor of the last NoteCursor for these slots.
 struct StoreCheckpoint {
   SlotSet slots;
+  SlotSet passed;    // those that also have later changes
   std::string kept;  // the names of the earlier checkpoints that stay
   bool settles;      // A period of the source's history ends here.
 };
@@ -124,8 +136,8 @@ struct Report {};
 struct Fail {
   absl::Status status;
 };
-using Effect = std::variant<CopyAgain, VetCopy, VetLostTail, AwaitQueues, ReplaceSlots, StoreCheckpoint, AwaitReplicas,
-                            Report, Fail>;
+using Effect = std::variant<CopyAgain, VetCopy, VetLostTail, AwaitQueues, ReplaceSlots, NoteCursor, StoreCheckpoint,
+                            AwaitReplicas, Report, Fail>;
 using Effects = std::vector<Effect>;
 
 class LinkMachine {
@@ -163,6 +175,7 @@ class LinkMachine {
 
   void On(const Opened& event, Effects& effects);
   void On(const Changed& event, Effects& effects);
+  void On(const Noted& event, Effects& effects);
   void On(const Lost& event, Effects& effects);
   void On(const SnapshotBegun& event, Effects& effects);
   void On(const SnapshotRead& event, Effects& effects);
@@ -177,6 +190,11 @@ class LinkMachine {
   void Unfollow(const SlotSet& slots, std::string_view why, Effects& effects);
   // The cursor is behind a slot that is still ahead, so a checkpoint would repeat changes that the slot already has.
   bool MayCheckpoint() const { return resume_.ahead.empty() && followed_.any(); }
+  // Unless all slots are followed, the parts of some transactions never arrive.
+  bool FollowsAll() const { return followed_ == options_.holders; }
+  void Queue(const std::vector<HeldChanges::Change>& changes);
+  // Notes the cursor, unless that has happened. Begins to drain the queues if no earlier change is held.
+  void AdvanceCheckpoint(LinkTime now, Effects& effects);
   void BeginDraining(LinkTime now);
   void ContinueDraining(const Sent& event, Effects& effects);
   void EndCheckpoint(bool added, Effects& effects);
@@ -184,13 +202,16 @@ class LinkMachine {
   Options options_;  // `accept_emptied_source` is cleared when the standby is complete.
   Phase phase_ = Phase::kReading;
   StepQueues queues_;
+  HeldChanges held_;
+  // While a noted cursor waits to be stored, this has the slots of which a later change has been queued.
+  std::optional<SlotSet> passed_;
   ResumeSlots resume_;  // Its `kept` names the last checkpoints that all followed slots have got.
   SlotSet followed_;    // The changes of these slots are queued. None of them waits for a copy.
   SlotSet migrating_;   // These wait for a copy only because of a key-by-key migration.
   // Until the first copy, these slots may have a former source's own keys. Afterwards, they are empty until theirs.
   SlotSet stale_;
   bool has_cleared_stale_ = false;
-  LinkTime queued_;                   // All writes from before this time have been queued.
+  LinkTime queued_;                   // All writes from before this time have been queued, or are held.
   std::optional<LinkTime> complete_;  // It is never later than `queued_`.
   std::optional<Goal> goal_;          // that of the last Pursue, until it is reached
   LinkTime goal_since_;               // the time of the last Pursue

@@ -233,6 +233,25 @@ TEST(SwitchoverSimulation, FailsWithoutAnyStepWithinManySeeds) {
   }
 }
 
+TEST(RoleChanges, AReplicaWithAnOutdatedRoleKeepsTheWritesOfItsPromotedCluster) {
+  for (const bool seals : {true, false}) {
+    Simulation simulation(0);
+    World& world = simulation.world();
+    if (!seals) world.OmitSeals();
+    Cluster& west = world.cluster(1);
+    simulation.Follow();
+    Link outdated(&world, &world.cluster(0), &west, west.role().generation);
+    ASSERT_TRUE(outdated.Start(LinkTime::max()).ok());
+    const size_t standby_role = west.roles.size() - 1;
+    ASSERT_TRUE(simulation.RunCalmly(Kind::kPromote, 0)->result()->ok());
+    while (west.shards[0].data.empty()) world.Write();
+    west.shards[0].primary_role = standby_role;
+    const std::string written = west.shards[0].data;
+    for (int step = 0; step < 200; ++step) outdated.Step().IgnoreError();
+    EXPECT_EQ(west.shards[0].data == written, seals);
+  }
+}
+
 TEST(RoleChanges, ALinkStopsAReplacedSourceUntilItRejoins) {
   Simulation simulation(0);
   World& world = simulation.world();

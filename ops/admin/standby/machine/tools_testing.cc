@@ -99,6 +99,7 @@ absl::Status Link::Perform(const link::Effect& effect) {
     const std::string effects = FlushEffect() + source_.shards[slot].data;
     return Handle(link::Copied{{.slot = slot, .to = world_.RandomPosition(), .effects = effects}});
   } else if (const auto* const store = std::get_if<link::StoreCheckpoint>(&effect)) {
+    // Nothing is held here, so the cursor has not moved since NoteCursor.
     ++cursor_.number;
     const std::string text = cursor_.Text();
     const absl::StatusOr<bool> added =

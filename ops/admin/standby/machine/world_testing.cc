@@ -23,6 +23,11 @@ bool IsStandbyIn(const Cluster& cluster, uint16_t slot, int64_t generation) {
   return !cluster.RoleOfPrimary(slot).writable() && cluster.RoleOfPrimary(slot).generation == generation;
 }
 
+bool TakesChangesIn(const Cluster& cluster, uint16_t slot, int64_t generation) {
+  return IsStandbyIn(cluster, slot, generation) &&
+         std::cmp_less_equal(cluster.shards[slot].positions.at(slot).generation, generation);
+}
+
 uint64_t PositionIn(const Cluster& cluster, uint16_t slot, int64_t generation) {
   const storage::SlotPosition position = cluster.shards[slot].positions.at(slot);
   return std::cmp_equal(position.generation, generation) ? position.id : 0;
@@ -48,9 +53,13 @@ void World::Append(Shard& shard, Record record) {
 }
 
 void World::AppendWrite(Cluster& cluster, uint16_t slot) {
+  const ClusterRole& role = cluster.RoleOfPrimary(slot);
+  const storage::SlotPosition seal{.generation = static_cast<uint64_t>(role.generation) + 1, .partial = true};
+  if (seals_ && role.writable() && role.serial != 0 && cluster.shards[slot].positions.at(slot) != seal)
+    Append(cluster.shards[slot], {NewId(), "", storage::StandbyPositions::PositionNote(slot, seal)});
   const uint64_t id = NewId();
   promised_[slot].push_back(fmt::format("w{},", id));
-  Append(cluster.shards[slot], {id, promised_[slot].back(), "", cluster.shards[slot].primary_role});
+  Append(cluster.shards[slot], {id, promised_[slot].back(), "", /*of_client=*/true});
 }
 
 void World::Write() {
@@ -97,15 +106,11 @@ void World::FailOver() {
   const auto slot = static_cast<uint16_t>(Below(kShards));
   Shard& shard = cluster.shards[slot];
   for (; shard.log.size() > shard.replicated; shard.log.pop_back()) {
-    if (shard.log.back().client_role) std::erase(promised_[slot], shard.log.back().effects);
+    if (shard.log.back().of_client) std::erase(promised_[slot], shard.log.back().effects);
   }
   shard.data.clear();
   shard.positions.Clear();
-  for (const Record& record : shard.log) {
-    ReplayRecord(record, shard);
-    if (record.client_role && cluster.roles[*record.client_role].role.writable())
-      shard.replica_role = std::max(shard.replica_role, *record.client_role);
-  }
+  for (const Record& record : shard.log) ReplayRecord(record, shard);
   std::swap(shard.primary_role, shard.replica_role);
   must_check_ = true;
 }
@@ -189,7 +194,7 @@ absl::Status World::SendSteps(Cluster& cluster, int64_t generation, StepQueues& 
   if (!queues.waiting()[slot]) return absl::OkStatus();
   const std::string steps = queues.Batches(storage::SlotSet().set(slot), StepQueues::kBatchBytes).front().bytes;
   const bool answered = Request([this, &cluster, generation, slot, steps] {
-    if (!IsStandbyIn(cluster, slot, generation)) return;
+    if (!TakesChangesIn(cluster, slot, generation)) return;
     for (std::string_view rest = steps;
          const std::optional<storage::StandbyStep> step = storage::TakeStandbyStep(&rest);) {
       if (step->from != PositionIn(cluster, slot, generation)) continue;
@@ -198,7 +203,7 @@ absl::Status World::SendSteps(Cluster& cluster, int64_t generation, StepQueues& 
              {NewId(), std::string(step->effects), storage::StandbyPositions::PositionNote(slot, position)});
     }
   });
-  if (!answered || !IsStandbyIn(cluster, slot, generation)) return absl::OkStatus();
+  if (!answered || !TakesChangesIn(cluster, slot, generation)) return absl::OkStatus();
   return queues.Confirm(slot, PositionIn(cluster, slot, generation)) ? absl::OkStatus() : OtherPosition();
 }
 
@@ -214,9 +219,9 @@ absl::StatusOr<bool> World::AddCheckpoint(Cluster& cluster, int64_t generation, 
     };
     const std::string note = storage::StandbyPositions::CheckpointNote({text, own, {}}, kept);
     const bool answered = Request([this, &cluster, generation, slot, matches, note] {
-      if (IsStandbyIn(cluster, slot, generation) && matches()) Append(cluster.shards[slot], {NewId(), "", note});
+      if (TakesChangesIn(cluster, slot, generation) && matches()) Append(cluster.shards[slot], {NewId(), "", note});
     });
-    if (!answered || !IsStandbyIn(cluster, slot, generation)) {
+    if (!answered || !TakesChangesIn(cluster, slot, generation)) {
       added = false;
     } else if (!matches()) {
       return OtherPosition();

@@ -26,7 +26,7 @@ const std::string& FlushEffect();
 struct Record {
   uint64_t id;
   std::string effects, note;
-  std::optional<size_t> client_role = std::nullopt;  // for a client's write, the role that its primary had
+  bool of_client = false;
 };
 
 struct Shard {
@@ -71,10 +71,11 @@ class World {
   void Define();
   void Replicate();
   void SpreadRole(bool to_replica);
-  // The replica takes over, and the records that it lacks are lost. It knows the role under which clients have written
-  // the records that it has, but perhaps no later one.
+  // The replica takes over with the role that it knows, and the records that it lacks are lost.
   void FailOver();
   void DeliverLateRequest();
+  // Makes primaries accept writes without sealing their positions first.
+  void OmitSeals() { seals_ = false; }
   // Ends all faults, and lets everything arrive that is under way.
   void Settle();
 
@@ -110,7 +111,7 @@ class World {
   std::vector<std::function<void()>> late_;
   // By slot, the acknowledged writes, except those that their own shard has lost in a failover.
   std::array<std::vector<std::string>, kShards> promised_;
-  bool must_check_ = false;
+  bool seals_ = true, must_check_ = false;
   std::string violation_;
 };
 
