@@ -202,9 +202,9 @@ void ExpectNoViolation(uint64_t first_seed, int seeds) {
   testing::Test::RecordProperty("switchovers", switchovers);
 }
 
-TEST(SwitchoverSimulation, LosesNoWriteAndLeavesOneWritableCluster) { ExpectNoViolation(0, 10); }
+TEST(SwitchoverSimulation, LosesNoWriteAndLeavesOneWritableCluster) { ExpectNoViolation(0, 20); }
 
-TEST(SwitchoverSimulation, HoldsForManySeeds) { ExpectNoViolation(10, 300); }
+TEST(SwitchoverSimulation, HoldsForManySeeds) { ExpectNoViolation(20, 300); }
 
 TEST(SwitchoverSimulation, FailsWithoutAnyStepWithinManySeeds) {
   const std::map<HandOverStep, std::string> harm = {
