@@ -202,9 +202,9 @@ void ExpectNoViolation(uint64_t first_seed, int seeds) {
   testing::Test::RecordProperty("switchovers", switchovers);
 }
 
-TEST(SwitchoverSimulation, LosesNoWriteAndLeavesOneWritableCluster) { ExpectNoViolation(0, 10); }
+TEST(SwitchoverSimulation, LosesNoWriteAndLeavesOneWritableCluster) { ExpectNoViolation(0, 20); }
 
-TEST(SwitchoverSimulation, HoldsForManySeeds) { ExpectNoViolation(10, 300); }
+TEST(SwitchoverSimulation, HoldsForManySeeds) { ExpectNoViolation(20, 300); }
 
 TEST(SwitchoverSimulation, FailsWithoutAnyStepWithinManySeeds) {
   const std::map<HandOverStep, std::string> harm = {
@@ -230,6 +230,25 @@ TEST(SwitchoverSimulation, FailsWithoutAnyStepWithinManySeeds) {
     while (seed < kMaxSeeds && Simulation(seed, steps).Run().find(harm.at(removed)) == std::string::npos) ++seed;
     EXPECT_LT(seed, kMaxSeeds) << "step " << static_cast<int>(removed) << " should prevent: " << harm.at(removed);
     RecordProperty("first_seed_without_step_" + std::to_string(static_cast<int>(removed)), static_cast<int>(seed));
+  }
+}
+
+TEST(RoleChanges, AReplicaWithAnOutdatedRoleKeepsTheWritesOfItsPromotedCluster) {
+  for (const bool seals : {true, false}) {
+    Simulation simulation(0);
+    World& world = simulation.world();
+    if (!seals) world.OmitSeals();
+    Cluster& west = world.cluster(1);
+    simulation.Follow();
+    Link outdated(&world, &world.cluster(0), &west, west.role().generation);
+    ASSERT_TRUE(outdated.Start(LinkTime::max()).ok());
+    const size_t standby_role = west.roles.size() - 1;
+    ASSERT_TRUE(simulation.RunCalmly(Kind::kPromote, 0)->result()->ok());
+    while (west.shards[0].data.empty()) world.Write();
+    west.shards[0].primary_role = standby_role;
+    const std::string written = west.shards[0].data;
+    for (int step = 0; step < 200; ++step) outdated.Step().IgnoreError();
+    EXPECT_EQ(west.shards[0].data == written, seals);
   }
 }
 
