@@ -40,6 +40,8 @@ struct CatalogParts {
   std::function<bus::SecretsPtr(const bus::Topology* topology, std::string_view node_id)> secrets;
   // Changes cluster-shared-state soon, unless the operator has set it.
   std::function<void(bool shares)> imply_sharing;
+  // Lets the commands that wait for the shared state try again.
+  std::function<void()> wake_commands;
 };
 
 class CatalogApplier {

@@ -30,7 +30,8 @@ void CatalogService::Publish(const CatalogReport& report) {
   const bool settled = (report.active && report.vouches) || report.blocked || forgotten;
   if (settled || report.state == "off") settling_.End();
   may_forward_.store(report.vouches, std::memory_order_release);
-  settled_.store(settled, std::memory_order_release);
+  // The runner reports at every tick, so a waiting command also learns that the settling period has ended.
+  if (!settled_.exchange(settled, std::memory_order_acq_rel) && running_) parts_.wake_commands();
 }
 
 bool CatalogService::IsSettling() {

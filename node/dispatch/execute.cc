@@ -68,8 +68,11 @@ Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
   if (Refuse(s, p, argv)) return Outcome::kDone;
   if (s.queuing() && IsQueued(p)) return transactions_.Queue(s, p, argv);
   if (p.info->word != TransactionWord::kNone) return transactions_.Execute(s, p, argv);
-  if (parts_.loop->config().cluster_shared_state && parts_.forward->AwaitSharedState(s, p.spec(), argv))
-    return Outcome::kAgain;
+  // A forwarded command has passed this checkpoint on its entry.
+  if (!s.st.forwarded &&
+      admission::Check<admission::kBeforeLocks>(*parts_.executor, p.Work(s.caller(), argv), nullptr, nullptr).how ==
+          WorkResult::kNoRoom)
+    return responder_.Park(s, Park::kProgress);
   if (p.kind == Prepared::Kind::kSession || AsksOwners(s, p, argv, parts_.loop->config()))
     return ExecuteOnSession(s, p, argv);
   return p.kind == Prepared::Kind::kAllShards || p.info->script ? ExecuteUnit(s, p, argv) : ExecuteOnShard(s, p, argv);
@@ -221,14 +224,12 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   // Clients of proxy-port use the data of the primaries, so it does not matter if this node's is loading or stale.
   const bool exempt =
       kills || (spec.flags & kFlagAsksOwners) != 0 || (s.st.proxied && p.info->locks != CommandLocks::kAll);
-  if (!exempt || (parts_.home->gate().standby.read_only() && (spec.flags & kFlagWrite) != 0)) {
-    const ShardDone admitted =
-        admission::Check<admission::kAtSession>(*parts_.executor, p.Work(caller, argv), nullptr, reply.writer());
-    if (admitted.how == WorkResult::kNoRoom) return responder_.Park(s, Park::kProgress);
-    if (admitted.how == WorkResult::kRefused) {
-      reply.End(p.info, {}, admitted.refusal);
-      return Outcome::kDone;
-    }
+  const auto check = exempt ? admission::Check<admission::kAtExemptSession> : admission::Check<admission::kAtSession>;
+  const ShardDone admitted = check(*parts_.executor, p.Work(caller, argv), nullptr, reply.writer(), {});
+  if (admitted.how == WorkResult::kNoRoom) return responder_.Park(s, Park::kProgress);
+  if (admitted.how == WorkResult::kRefused) {
+    reply.End(p.info, {}, admitted.refusal);
+    return Outcome::kDone;
   }
   Call call = parts_.executor->CallOf(spec, argv, reply.writer(), caller);
   call.session = &s;

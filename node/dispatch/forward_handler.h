@@ -23,9 +23,6 @@ class ForwardHandler {
   // If this unknown command is another node's request to open a link, or a query on an open link, answers the command
   // and returns true.
   virtual bool AcceptLink(ClientSession& s, Args argv) = 0;
-  // With cluster-shared-state, for a client of any port: parks the session and returns true if the command has to wait
-  // for the shared state.
-  virtual bool AwaitSharedState(ClientSession& s, const CommandSpec& spec, Args argv) = 0;
   // Called when a session that has a relay arrives from another loop.
   virtual void OnArrive(ClientSession& s) = 0;
 

@@ -13,12 +13,6 @@ void Agenda::Sleep(const ClientSession& s, int64_t ms) {
   if (!loop_->stopped()) timer_.Repeat(kResolutionMs);
 }
 
-void Agenda::RetryLater(ClientSession& s) {
-  constexpr int64_t kRetryMs = 10;
-  connections_->Park(s, Park::kWorkers);
-  Sleep(s, kRetryMs);
-}
-
 void Agenda::WakeSleepers() {
   for (const auto& [id, until_ms] : sleepers_) due_.Push(id);
   sleepers_.clear();

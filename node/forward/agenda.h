@@ -33,8 +33,6 @@ class Agenda {
   void Schedule(const ClientSession& s) { due_.Push(s.st.id); }
   // Schedules the session after `ms` or at the next WakeSleepers, whichever is first. Replaces an earlier request.
   void Sleep(const ClientSession& s, int64_t ms);
-  // Parks the session, and tries its next command again in a moment.
-  void RetryLater(ClientSession& s);
   // A link has come up, or the topology has changed.
   void WakeSleepers();
   bool sleeps(const ClientSession& s) const { return sleepers_.contains(s.st.id); }

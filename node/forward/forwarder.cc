@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/catalog/command_wait.h"
 #include "node/forward/inbound_link.h"
 #include "node/forward/peers.h"
 #include "node/forward/proxy_client.h"
@@ -67,13 +66,6 @@ bool Forwarder::AcceptLink(ClientSession& s, Args argv) {
   InboundLink::Accept(&context_, s, argv);
   if (s.is_link()) accepted_.push_back(s.st.id);
   return true;
-}
-
-bool Forwarder::AwaitSharedState(ClientSession& s, const CommandSpec& spec, Args argv) {
-  // A forwarded command has already waited on its entry.
-  const bool waits = !s.st.forwarded && AwaitsSharedState(*context_.node, spec, argv);
-  if (waits) agenda_.RetryLater(s);
-  return waits;
 }
 
 void Forwarder::OnArrive(ClientSession& s) {

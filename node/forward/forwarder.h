@@ -31,7 +31,6 @@ class Forwarder final : public ForwardHandler {
 
   std::optional<Outcome> Forward(ClientSession& s, const Prepared& p, Args argv, std::string_view input) override;
   bool AcceptLink(ClientSession& s, Args argv) override;
-  bool AwaitSharedState(ClientSession& s, const CommandSpec& spec, Args argv) override;
   void OnArrive(ClientSession& s) override;
   // See Loop.
   void AwaitOwners(uint64_t client_id, const Loop::ReplyHold& hold);

@@ -106,10 +106,10 @@ bool ProxyClient::LacksCurrentUsers() const {
 std::optional<Outcome> ProxyClient::AwaitUsers() {
   // The node may have settled, or turned sharing off, since the caller has looked.
   CatalogService& catalog = *context_->node->catalog();
-  if (!catalog.IsSettling() && !catalog.MayForward() && context_->node->config()->cluster_shared_state)
-    return std::nullopt;
+  const bool settling = catalog.IsSettling();
+  if (!settling && !catalog.MayForward() && context_->node->config()->cluster_shared_state) return std::nullopt;
   if (!queue_.empty()) return Await(/*until_empty=*/true);
-  context_->agenda->RetryLater(s_);
+  context_->connections->Park(s_, settling ? Park::kProgress : Park::kTurn);
   return Outcome::kAgain;
 }
 

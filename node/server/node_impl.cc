@@ -102,15 +102,15 @@ CatalogParts NodeImpl::MakeCatalogParts() {
       migrations_->WriteSharedFunctions(done);
     });
   };
-  return {
-      .node = this,
-      .loops = &shared_.apis,
-      .libraries = &shared_.libraries,
-      .review_clients = ReviewClients,
-      .write_libraries = write_libraries,
-      .secrets = [this](const bus::Topology* topology,
-                        std::string_view node_id) { return credentials().SecretsWith(topology, node_id); },
-      .imply_sharing = [this](bool shares) { loops().Post(0, [this, shares] { settings_.ImplySharing(shares); }); }};
+  return {.node = this,
+          .loops = &shared_.apis,
+          .libraries = &shared_.libraries,
+          .review_clients = ReviewClients,
+          .write_libraries = write_libraries,
+          .secrets = [this](const bus::Topology* topology,
+                            std::string_view node_id) { return credentials().SecretsWith(topology, node_id); },
+          .imply_sharing = [this](bool shares) { loops().Post(0, [this, shares] { settings_.ImplySharing(shares); }); },
+          .wake_commands = [this] { shared_.loops.NotifyProgress(); }};
 }
 
 void NodeImpl::ReviewDescriptors() {

@@ -15,16 +15,18 @@ enum Checkpoint : uint32_t {
   kAtFirstWrite = 1 << 3,  // A script is about to write for the first time. It cannot be held.
   kAtJoin = 1 << 4,        // A script reaches another shard. A hold makes it start again with all shards.
   kAtForcedJoin = 1 << 5,  // The same for a script that cannot start again, and so fails if it is held.
-  // These four have no `host`.
-  kAtQueue = 1 << 6,     // A command is queued after MULTI. It cannot be held.
-  kAtSession = 1 << 7,   // A command runs without a shard.
-  kBeforeUnit = 1 << 8,  // These two come before and after kAtStart on each of the unit's shards.
-  kAfterShardsOfUnit = 1 << 9,
+  // These six have no `host`.
+  kAtQueue = 1 << 6,          // A command is queued after MULTI. It cannot be held.
+  kBeforeLocks = 1 << 7,      // A client's command is about to take locks. One with keys may skip this. It only holds.
+  kAtSession = 1 << 8,        // A command runs without a shard.
+  kAtExemptSession = 1 << 9,  // The same for a command that ends a script, or that uses only the data of other nodes.
+  kBeforeUnit = 1 << 10,      // These two come before and after kAtStart on each of the unit's shards.
+  kAfterShardsOfUnit = 1 << 11,
   // A prepared part is about to run or end, or a question about a transaction is about to be answered. Only the node's
   // role and its log may stop that.
-  kAtPreparedPart = 1 << 10,
+  kAtPreparedPart = 1 << 12,
   // Marks adjacent rows that are all applied to the loop's gate, and then once more to the shard's.
-  kWithBothGates = 1 << 11,
+  kWithBothGates = 1 << 13,
 };
 
 // How often the shortcuts evaluate a row's condition, which determines what it may depend on.
@@ -60,6 +62,9 @@ struct State {
   MemoryLimit& memory() const { return *executor.memory_; }
   LoopStats& stats() const { return executor.loop_->stats(); }
   const storage::Saver* saver() const { return executor.saver_; }
+  bool AwaitsSharedState(const ShardWork& work) const {
+    return executor.awaits_shared_state_(*executor.node_, *work.spec, work.argv);
+  }
   bool shares_locks() const { return executor.shared_.active(); }
   // Other loops keep changing what the log's answer depends on, so a lane asks only once for a batch. A snapshot is
   // asked before each write, because a small command can make it copy large values.

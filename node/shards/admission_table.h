@@ -36,6 +36,9 @@ inline bool HasSealedSlots(ShardHost* host) { return host->shard()->migration().
 // clang-format off
 inline constexpr Reason kReasons[] = {
     // ---- Holds, and the state of the log
+    // The node expects the shared state, without which the command would fail or its change would be replaced.
+    {.at = kBeforeLocks,
+     .stops = [](Request& r) { return r.config().cluster_shared_state && r.AwaitsSharedState(r.work) && r.Hold(); }},
     // A snapshot is starting on one shard after another, and must not see only a part of the unit.
     {.at = kBeforeUnit,
      .stops = [](Request& r) {
@@ -240,7 +243,7 @@ inline constexpr Reason kReasons[] = {
                        RefusalKind::kReroute);
      }},
     {.sampled = kPerGate, .raised = [](const State& s) { return s.gate->standby.read_only(); },
-     .at = kRole,
+     .at = kRole | kAtExemptSession,
      .stops = [](Request& r) { return r.has(kFlagWrite) && r.gate->standby.read_only() && r.NotPrimary(kIsStandby); }},
     {.sampled = kPerBatch, .raised = [](const State& s) { return s.gate->guard.few_replicas; },
      .at = kRole,

@@ -72,7 +72,7 @@ const CommandSpec& JudgedAs(uint32_t flags) {
 }
 
 Executor::Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, HomeShards* home, MemoryLimit* memory,
-                   CommandMeter* meter)
+                   CommandMeter* meter, SharedStateTest awaits_shared_state)
     : loop_(loop),
       api_(api),
       node_(node),
@@ -82,6 +82,7 @@ Executor::Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, Ho
       memory_(memory),
       lane_memory_(loop, locks, home, memory),
       meter_(meter),
+      awaits_shared_state_(awaits_shared_state),
       cluster_(loop->config().cluster_enabled),
       sharded_(Sharded(loop->config())) {}
 

@@ -34,9 +34,12 @@ struct State;
 
 class Executor {
  public:
+  // Whether a command has to wait for the shared state, which only node/catalog can tell.
+  using SharedStateTest = bool (*)(Node& node, const CommandSpec& spec, Args argv);
+
   // `api` is what commands get as Call::loop.
   Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, HomeShards* home, MemoryLimit* memory,
-           CommandMeter* meter);
+           CommandMeter* meter, SharedStateTest awaits_shared_state);
   // Call it after the data set has been replaced.
   void Reset() { saver_ = node_->data().saver(); }
   // Whether replies wait for their commit point.
@@ -169,6 +172,7 @@ class Executor {
   MemoryLimit* const memory_;
   LaneMemory lane_memory_;
   CommandMeter* const meter_;
+  const SharedStateTest awaits_shared_state_;
   const bool cluster_, sharded_;
   const storage::Saver* saver_ = nullptr;
   bool gating_ = false;
