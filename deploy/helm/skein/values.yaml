@@ -18,7 +18,7 @@ replicasPerPrimary: 1
 # Fresh nodes that have found each other share the slots among themselves, once. false: you give them out (README.md).
 formCluster: true
 # With formCluster: new primaries get their share of the slots, and pods are drained before an upgrade takes them away.
-# false: primaries stays as it is installed; also for an image that does not know cluster-auto-balance.
+# false: primaries stays as it is installed.
 autoBalance: true
 # Availability zones (label topology.kubernetes.io/zone of the machines), at least 1 + replicasPerPrimary of them.
 # Each gets a StatefulSet of its own, and a primary and its replicas are in different ones. With three, the cluster

@@ -143,10 +143,8 @@ class Changes(Check):
         while not self._stop.is_set():
             with self._consumer() as run:
                 self._stop.wait(chance.uniform(*_LIFETIME))
-            failure = self._failure(run.returncode, EXITED)
-            is_upgrading = run.returncode == 2 and "must run Skein 0.5.0" in failure.words
-            if run.returncode != -signal.SIGKILL and not is_upgrading:
-                self._found.append(failure)
+            if run.returncode != -signal.SIGKILL:
+                self._found.append(self._failure(run.returncode, EXITED))
 
     def _compare(self, patience: float) -> list[Finding]:
         # The tool waits for half a minute before it gives up on a shard that has been emptied and stopped.
