@@ -7,6 +7,12 @@
 namespace skein::node {
 namespace {
 
+struct UnsupportedCommands {
+  // Separated by spaces, in lower case. "a|b" is a subcommand, and "a.*" stands for all names with that prefix.
+  std::string_view names;
+  std::string_view reason;
+};
+
 constexpr UnsupportedCommands kUnsupported[] = {
     {"module|load module|loadex module|unload", "Skein does not support modules"},
     {"cf.* cms.* tdigest.* topk.*", "Skein does not support probabilistic types other than Bloom filters"},
@@ -25,8 +31,6 @@ constexpr UnsupportedCommands kUnsupported[] = {
 };
 
 }  // namespace
-
-std::span<const UnsupportedCommands> AllUnsupportedCommands() { return kUnsupported; }
 
 std::string_view UnsupportedReason(std::string_view name) {
   for (const UnsupportedCommands& row : kUnsupported) {

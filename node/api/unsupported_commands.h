@@ -2,18 +2,9 @@
 #ifndef SKEIN_NODE_API_UNSUPPORTED_COMMANDS_H_
 #define SKEIN_NODE_API_UNSUPPORTED_COMMANDS_H_
 
-#include <span>
 #include <string_view>
 
 namespace skein::node {
-
-struct UnsupportedCommands {
-  // Separated by spaces, in lower case. "a|b" is a subcommand, and "a.*" stands for all names with that prefix.
-  std::string_view names;
-  std::string_view reason;
-};
-
-std::span<const UnsupportedCommands> AllUnsupportedCommands();
 
 // Empty if the name, in any case, is not listed.
 std::string_view UnsupportedReason(std::string_view name);
