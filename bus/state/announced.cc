@@ -2,9 +2,12 @@
 
 #include <arpa/inet.h>
 
+#include <algorithm>
+
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "bus/state/limits.h"
+#include "storage/base/utf8.h"
 
 namespace skein::bus {
 namespace {
@@ -20,9 +23,8 @@ std::string TooLong(std::string_view name) {
 // The first character that may not be there, as a person sees it.
 std::string Unwanted(std::string_view name, size_t at) {
   if (name[at] == ' ') return "a blank";
-  size_t end = at + 1;  // the rest of a character of UTF-8
-  while (end < name.size() && (static_cast<uint8_t>(name[end]) & 0xc0) == 0x80) ++end;
-  return absl::StrCat("'", absl::Utf8SafeCEscape(std::string(name.substr(at, end - at))), "'");
+  const size_t length = std::max<size_t>(1, storage::Utf8Length(name.substr(at)));
+  return absl::StrCat("'", absl::Utf8SafeCEscape(std::string(name.substr(at, length))), "'");
 }
 
 absl::Status Wrong(const char* directive, const std::string& value, const std::string& fault) {

@@ -505,10 +505,8 @@ TlsPeer StreamImpl::peer() const {
   out.names = AlternativeNames(certificate.get());
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned int size = 0;
-  if (X509_digest(certificate.get(), EVP_sha256(), digest, &size) == 1) {
-    constexpr char kHex[] = "0123456789abcdef";
-    for (unsigned int i = 0; i < size; ++i) out.fingerprint.append({kHex[digest[i] >> 4], kHex[digest[i] & 15]});
-  }
+  if (X509_digest(certificate.get(), EVP_sha256(), digest, &size) == 1)
+    out.fingerprint = absl::BytesToHexString({reinterpret_cast<const char*>(digest), size});
   return out;
 }
 
