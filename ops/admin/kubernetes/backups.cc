@@ -70,13 +70,7 @@ absl::StatusOr<bool> WasRestored(const Release& release) {
   for (const std::string& pod : release.Pods()) {
     const absl::StatusOr<Reply> info = release.Ask(pod, {"CLUSTER", "INFO"});
     status.Update(info.status());
-    if (!info.ok()) continue;
-    const std::string restored = InfoField(info->text, "cluster_restored");
-    if (restored == "yes") return true;
-    if (restored.empty()) {
-      status.Update(absl::FailedPreconditionError(
-          pod + " runs an earlier release, so the cluster is not new. Remove 'restore' from the chart's values"));
-    }
+    if (info.ok() && InfoField(info->text, "cluster_restored") == "yes") return true;
   }
   RETURN_IF_ERROR(status);
   return false;
