@@ -4,12 +4,18 @@
 #include <iterator>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/container/flat_hash_set.h"
+#include "bus/state/slots.h"
 #include "fmt/format.h"
 
 namespace skein::bus::timeline {
 namespace {
+
+// Takes the place of a first slot for the outage that a minority sees. One entry covers all its shards, because the
+// observer may be the one that is cut off.
+constexpr uint16_t kMinority = kSlots;
 
 bool IsAlive(const TopologyNode& node) { return node.myself ? !node.fail : node.reachable(); }
 
@@ -26,6 +32,47 @@ Draft EndOfOutage(uint16_t first_slot, const TopologyNode& owner, const std::vec
                      fmt::format("{} serves {} again.", Named(owner).name(), SlotList(slots)), ms);
 }
 
+int64_t UnansweredMs(const TopologyNode& node, int64_t unix_ms) {
+  return node.ping_sent_ms == 0 ? 0 : std::max<int64_t>(0, unix_ms - node.ping_sent_ms);
+}
+
+int64_t SinceLatestLossMs(const Topology& topology, int64_t unix_ms) {
+  std::optional<int64_t> ms;
+  for (const TopologyNode& node : topology.nodes) {
+    if (!IsAlive(node) && !node.handshake) ms = std::min(ms.value_or(INT64_MAX), UnansweredMs(node, unix_ms));
+  }
+  return ms.value_or(0);
+}
+
+// Those of the primaries that are lost, or that lack an in-sync copy and the majority that could remove it.
+std::vector<SlotRange> UnservedSlots(const Topology& topology) {
+  const auto alive = [&](NodeIndex node) { return node != kNobody && IsAlive(topology.nodes[node]); };
+  SlotSet slots;
+  for (const TopologyNode& node : topology.nodes) {
+    if (!IsAlive(node)) slots |= ToSet(node.slots);
+  }
+  for (const ShardConfiguration& group : topology.quorum.groups) {
+    if (alive(group.primary) && !std::ranges::all_of(group.members, alive) &&
+        2 * std::ranges::count_if(group.voters, alive) <= std::ssize(group.voters)) {
+      slots |= ToSet(topology.nodes[group.primary].slots);
+    }
+  }
+  return ToRanges(slots);
+}
+
+Draft StartOfMinority(const Topology& topology, const std::vector<SlotRange>& slots, int64_t ms) {
+  const std::string text = fmt::format(
+      "No node serves {}, as seen by {}: it reaches only a minority of the nodes. If it is cut off, the others may "
+      "still serve them.",
+      SlotList(slots), Named(topology.me()).name());
+  return OutageDraft(kMinority, topology.me(), /*begins=*/true, text, ms);
+}
+
+Draft EndOfMinority(const Topology& topology, int64_t ms) {
+  const std::string text = fmt::format("A majority of the nodes is back, as seen by {}.", Named(topology.me()).name());
+  return OutageDraft(kMinority, topology.me(), /*begins=*/false, text, ms);
+}
+
 }  // namespace
 
 bool IsInMinority(const Topology& topology) {
@@ -37,7 +84,20 @@ bool IsInMinority(const Topology& topology) {
 }
 
 void SlotOutages::OnTopology(const Topology& topology, int64_t now_ms, int64_t unix_ms, std::vector<Draft>* out) {
-  for (auto it = shards_.begin(); it != shards_.end();) {
+  const bool minority = IsInMinority(topology);
+  if (const auto watched = shards_.find(kMinority); minority && watched != shards_.end()) {
+    Shard& all = watched->second;
+    if (!all.since_ms.has_value()) all.since_ms = now_ms - SinceLatestLossMs(topology, unix_ms);
+    if (std::vector<SlotRange> lost = UnservedSlots(topology); !lost.empty() && lost != all.lost) {
+      all.lost = std::move(lost);
+      out->push_back(StartOfMinority(topology, all.lost, *all.since_ms));
+    }
+  } else if (!minority && topology.ok) {
+    if (watched == shards_.end() || !watched->second.lost.empty()) out->push_back(EndOfMinority(topology, now_ms));
+    shards_[kMinority] = {};
+  }
+  // A primary that returns to a minority does not serve yet.
+  for (auto it = shards_.begin(); !minority && it != shards_.end() && it->first != kMinority;) {
     auto& [slot, shard] = *it;
     const TopologyNode* const owner = topology.owner[slot] == kNobody ? nullptr : &topology.nodes[topology.owner[slot]];
     if (owner != nullptr && IsAlive(*owner)) {
@@ -48,21 +108,19 @@ void SlotOutages::OnTopology(const Topology& topology, int64_t now_ms, int64_t u
     it = first || !shard.lost.empty() ? std::next(it) : shards_.erase(it);
   }
   std::optional<absl::flat_hash_set<std::string_view>> answering;  // the IDs of shards; computed only if it is needed
-  const bool minority = IsInMinority(topology);
   for (const TopologyNode& owner : topology.nodes) {
     if (owner.slots.empty()) continue;
     const uint16_t slot = owner.slots.front().first;
     if (IsAlive(owner)) {
       // The nodes that saw an outage begin may all have restarted since.
-      if (shards_.try_emplace(slot).second && !owner.myself)
+      if (!minority && shards_.try_emplace(slot).second && !owner.myself)
         out->push_back(EndOfOutage(slot, owner, owner.slots, now_ms));
       continue;
     }
     const auto watched = shards_.find(slot);
     if (watched == shards_.end() || !watched->second.lost.empty()) continue;
     Shard& shard = watched->second;
-    if (!shard.since_ms.has_value())
-      shard.since_ms = now_ms - (owner.ping_sent_ms == 0 ? 0 : std::max<int64_t>(0, unix_ms - owner.ping_sent_ms));
+    if (!shard.since_ms.has_value()) shard.since_ms = now_ms - UnansweredMs(owner, unix_ms);
     if (!answering.has_value()) {
       answering.emplace();
       for (const TopologyNode& node : topology.nodes) {

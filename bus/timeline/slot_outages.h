@@ -31,6 +31,7 @@ class SlotOutages {
   };
 
   // By their first slot, which outlasts a failover. A shard is missing until its primary has been reachable once.
+  // The key kSlots stands for all shards, while this node is in a minority.
   std::map<uint16_t, Shard> shards_;
 };
 

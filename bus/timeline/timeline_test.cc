@@ -151,7 +151,9 @@ TEST(Timeline, ASurvivorNamesTheOthersBeforeTheNodeTimeout) {
   cluster.Change(0, GiveEachNodeSlots);
   cluster.Change(0, [](Topology& t) { t.nodes[1].link_up = t.nodes[2].link_up = false; });
   cluster.Run(5000);
-  EXPECT_EQ(cluster.at(0).entries().List()[0]->text(), "kv-1 and kv-2 are unreachable, as seen by kv-0.");
+  const std::vector<std::string> texts = cluster.Texts(0, {.kinds = {"state"}});
+  EXPECT_THAT(texts, ::testing::Contains("kv-1 and kv-2 are unreachable, as seen by kv-0."));
+  EXPECT_THAT(texts, ::testing::Contains(::testing::StartsWith("No node serves 200 slots (100-299), as seen by kv-0")));
 }
 
 TEST(Timeline, OnlySomeNodesReportFailuresThatAllHave) {

@@ -80,14 +80,23 @@ def test_the_outage_of_a_shard_has_its_start_its_end_and_its_slots(watched: Watc
     assert restarted < end["unix_ms"] / 1000 and end["duration_ms"] == end["unix_ms"] - start["unix_ms"]
 
 
-def test_a_survivor_names_the_five_dead_nodes(watched: Watched) -> None:
+def test_a_survivor_names_the_five_dead_nodes_and_all_slots(watched: Watched) -> None:
     dead = [node for node in watched.nodes if node is not watched.observer]
     for node in dead:
         node.freeze()
+    began = time.time()
     for node in dead:
         node.kill()
+    killed = time.time()
     *others, last = sorted(map(name, dead))
     watched.event("%s and %s are unreachable, as seen by %s" % (", ".join(others), last, name(watched.observer)))
+    start = watched.event("No node serves 16384 slots (0-16383)")
+    assert began - 1 < start["unix_ms"] / 1000 < killed + 1
+    restarted = time.time()
+    for node in dead:
+        node.launch()
+    end = watched.event("A majority of the nodes is back")
+    assert restarted < end["unix_ms"] / 1000 and end["duration_ms"] == end["unix_ms"] - start["unix_ms"]
 
 
 def test_a_dead_primary_is_one_card(watched: Watched) -> None:
