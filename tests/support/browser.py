@@ -89,9 +89,10 @@ class Page:
             return !!button;""", label))
 
     def enter(self, name: str, text: str) -> None:
-        field = self.find("[name=%s]" % name)
-        field.clear()
-        field.send_keys(text + "\n")
+        from selenium.webdriver import Keys
+
+        # After clear(), the field would have no focus, and the next drawing would restore its text.
+        self.find("[name=%s]" % name).send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.BACKSPACE, text + "\n")
 
     def choose(self, name: str, label: str) -> None:
         self.driver.find_element("xpath", "//select[@name='%s']/option[.='%s']" % (name, label)).click()

@@ -23,7 +23,10 @@ function databases(cluster) {
 /** @param {number} id */
 export const databaseNumber = (id) => id % 0x8000;
 
-/** Returns its ID. @param {Cluster} cluster */
+/** An address can name a database that the cluster does not have. @param {Cluster} cluster */
+export const hasChosenDatabase = (cluster) => databases(cluster).has(Number(choices.db));
+
+/** Returns its ID, or else that of database 0. @param {Cluster} cluster */
 export const chosenDatabase = (cluster) => databases(cluster).get(Number(choices.db)) ?? databases(cluster).get(0) ?? 0;
 
 /** @param {Cluster} cluster */

@@ -31,6 +31,8 @@ const state = {
   details: undefined,
   historyLoaded: -Infinity,
   heard: performance.now(),
+  /** How long the last request for the cluster's status took. */
+  latency: 0,
   failed: "",
   /** That of the last drawing. */
   address: "",
@@ -142,6 +144,19 @@ function normalize(cluster) {
   }
 }
 
+/** Does not wait for the timeout of the request before it marks the page as old. @returns {Promise<Cluster>} */
+async function askForCluster() {
+  const began = performance.now();
+  const late = setTimeout(() => {
+    if (!state.cluster || state.failed || state.heard > began) return;
+    state.failed = "the node has yet to answer";
+    show();
+  }, Math.max(interval(), 2 * state.latency));
+  const cluster = await ask("cluster.json").finally(() => clearTimeout(late));
+  state.latency = performance.now() - began;
+  return cluster;
+}
+
 async function look() {
   clearTimeout(timer);
   if (state.loggedOut) return;
@@ -149,8 +164,8 @@ async function look() {
   const id = chosen(), began = performance.now();
   try {
     // One request tests the login, so that a wrong password counts as one attempt.
-    const first = state.cluster ? undefined : await ask("cluster.json");
-    const [cluster, details] = await Promise.all([first ?? ask("cluster.json"),
+    const first = state.cluster ? undefined : await askForCluster();
+    const [cluster, details] = await Promise.all([first ?? askForCluster(),
       id === "" ? undefined : ask(`nodes/${id}.json`).catch(() => undefined), refreshHistory().catch(() => {})]);
     if (mine !== round) return;
     normalize(cluster);

@@ -7,7 +7,7 @@ import { choices, field } from "./choices.js";
 import { button, h } from "./dom.js";
 import { bytes, count, duration, plural } from "./format.js";
 import { Job } from "./job.js";
-import { chosenDatabase, databaseNumber } from "./key_scan.js";
+import { chosenDatabase, databaseNumber, hasChosenDatabase } from "./key_scan.js";
 import { nodeLink, note, sectionWith, table } from "./parts.js";
 import { must, optional, shrinking, WINDOW } from "./query.js";
 import { childPath, JSON_TYPE, READERS, typeLabel } from "./readers.js";
@@ -96,6 +96,7 @@ const code = (bytes) => h("code", {}, textRuns(bytes).map((run, i) => (i % 2 ===
 
 /** @param {Cluster} cluster */
 export function valueView(cluster) {
+  if (!hasChosenDatabase(cluster)) return sectionWith("Value", [], note(`This cluster has no database ${choices.db}.`));
   const value = chosenValue(cluster);
   if (!value) return sectionWith("Value", [], note("Select a key to see its value."));
   const { page, trail, busy } = value, { path } = trail[trail.length - 1];

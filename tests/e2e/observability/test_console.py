@@ -234,10 +234,14 @@ def test_a_silent_node_is_not_shown_as_healthy(make_node: Callable[..., harness.
     node = make_node(cluster_enabled="no").start()
     page = Page(chromium, node)
     page.await_that(lambda: page.texts(".health") == ["The cluster is healthy"])
+    page.driver.execute_script("""new MutationObserver(() => {
+        window.firstWarning ??= document.querySelector(".lost .from")?.textContent;
+    }).observe(document.querySelector("#top"), { attributes: true });""")
     with frozen(node):
         page.await_that(lambda: "No response" in page.text())
         assert page.texts(".health") == ["The cluster's state is unknown"] and page.driver.title == "? Skein"
-        assert page.texts(".from")[0].endswith(": the request timed out")
+        page.await_that(lambda: page.texts(".from")[0].endswith(": the request timed out"))
+        assert page.driver.execute_script("return firstWarning").endswith(": the node has yet to answer")
         page.find(".is-node a").click()
         page.await_that(lambda: "Hit rate" in page.text())
         assert "No events." not in page.text()

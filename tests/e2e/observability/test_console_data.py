@@ -146,6 +146,14 @@ def test_the_value_belongs_to_the_selected_database(alone: harness.Node, chromiu
     assert value_after(page, "key") == ["one"] and page.texts("[name=db] option:checked") == ["database 1"]
 
 
+def test_a_link_to_a_missing_database_shows_no_value(alone: harness.Node, chromium: Any) -> None:
+    alone.call("SET", "key", "zero")
+    page = Page(chromium, alone, view="keys?db=99&key=key")
+    page.await_that(lambda: "has no database 99" in page.text() or page.texts(".value code"))
+    assert not page.texts(".value code")
+    assert value_after(page, "key") == ["zero"]
+
+
 def test_results_show_their_age_and_are_read_again_on_return(alone: harness.Node, chromium: Any) -> None:
     alone.call("SET", "first", "old")
     page = Page(chromium, alone, view="clients")
