@@ -45,6 +45,17 @@ def test_every_alert_names_its_cluster(render: Callable[..., Objects], tmp_path:
     check(tmp_path, PLAIN / "alerts.yaml", plain, all_have('job="skein"'))
 
 
+def test_a_full_volume_raises_only_the_alert_of_its_cluster(render: Callable[..., Objects],
+                                                            tmp_path: pathlib.Path) -> None:
+    """The name of one cluster can be a prefix of another's."""
+    rules = of(render(*MONITORING, "zones={a,b}"), "PrometheusRule")[0]["spec"]
+    (tmp_path / "rules.json").write_text(json.dumps(rules))
+    series = {'kubelet_volume_stats_%s_bytes{namespace="shop",persistentvolumeclaim="data-%s"}' % (name, pod): values
+              for name, values in (("available", "1x10"), ("capacity", "100x10"))
+              for pod in ("kv-skein-a-0", "kv-skein-b-11", "kv-skein-jobs-0")}
+    check(tmp_path, tmp_path / "rules.json", series, ('ALERTS{alertname="SkeinVolumeNearlyFull"}', 10, 2))
+
+
 @pytest.mark.parametrize("alert, metric, values, firing", [
     ("SkeinWritesLost", "skein_lost_records_total", "7x49 stale 7x39", (0, 14)),
     ("SkeinWritesLost", "skein_lost_records_total", "0x29 7x4 stale 7x54", (30, 44)),

@@ -119,7 +119,7 @@
     description: Keys and locks expire too early or too late while it is a primary. Synchronize the clock of its host.
 - alert: SkeinVolumeNearlyFull
   expr: >-
-    kubelet_volume_stats_available_bytes{namespace="NAMESPACE",persistentvolumeclaim=~"data-NAME-.+"}
+    kubelet_volume_stats_available_bytes{namespace="NAMESPACE",persistentvolumeclaim=~"data-(SETS)-[0-9]+"}
     / kubelet_volume_stats_capacity_bytes < 0.15
   for: 5m
   labels: {severity: warning}

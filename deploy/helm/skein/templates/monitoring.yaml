@@ -34,7 +34,9 @@ spec:
 {{- $rules := .Files.Get "files/alerts.yaml" | replace "IGNORED_RISKS" $ignored }}
 {{- $limit := "redis_total_system_memory_bytes{SERIES}" }}
 {{- with (.Values.resources.limits).memory }}{{ $limit = include "skein.bytes" (list "resources.limits.memory" .) }}{{ end }}
-{{- $rules = $rules | replace "MEMORY_LIMIT" $limit | replace "SERIES" $series | replace "NAMESPACE" .Release.Namespace
+{{- $sets := list }}
+{{- range include "skein.sets" . | fromJsonArray }}{{ $sets = append $sets .name }}{{ end }}
+{{- $rules = $rules | replace "SETS" (join "|" $sets) | replace "MEMORY_LIMIT" $limit | replace "SERIES" $series | replace "NAMESPACE" .Release.Namespace
       | replace "NAME" (include "skein.name" .) | replace "PODS" (include "skein.podNames" . | splitList " " | len | toString)
       | replace "REPLICAS" (.Values.replicasPerPrimary | toString) | fromYamlArray }}
 {{- range $rules }}
