@@ -144,7 +144,9 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   const absl::StatusOr<std::optional<DumpHead>> dump = FindDump(options);
   const absl::StatusOr<SnapshotFacts> known = KnownSnapshots(options).Find();
   if (!known.ok()) return known.status();
-  if (options.aof_implied && known->foreign && !known->noted && log.read && known->stopped_at == SumOfEnds(log))
+  // Only with an explicit `appendonly yes` does a user not expect the RDB file to be loaded.
+  const bool restores = options.aof_implied || !options.append_only;
+  if (restores && known->foreign && !known->noted && log.read && known->stopped_at == SumOfEnds(log))
     return Verdict{.newest = Newest::kDump, .restored_over = log.shards};
   if (absl::IsDataLoss(dump.status()) || absl::IsUnimplemented(dump.status())) {
     // It cannot be the data of a node whose log was on. Of another it may be all there is.
@@ -155,7 +157,7 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   FoundLog dated = Dated(options, log, **dump);
   dated.knows_dump = known->listed;
   // Somebody has put the file there, but perhaps before the last write.
-  const bool may_be_wanted = options.aof_implied && (known->foreign || known->put_back);
+  const bool may_be_wanted = restores && (known->foreign || known->put_back);
   Verdict verdict = Judge(dated, may_be_wanted ? **dump : Ordered(options, dated, **dump));
   if (may_be_wanted) verdict.dump_in_log = false;
   // A node that saved and ended: the log goes on, so that those who follow it do.

@@ -106,6 +106,30 @@ def test_a_restored_snapshot_replaces_the_aof(make_node: Make, checksum: str, re
     assert set_aside(node) == ["appendonlydir.replaced"] and (node.folder / "dump.rdb").read_bytes() == backup
 
 
+@pytest.mark.parametrize("stop", ["clean", "crash"])
+def test_a_snapshot_that_is_restored_with_appendonly_no_is_not_ignored(make_node: Make, stop: str) -> None:
+    node = unset(make_node).start()
+    write(node)
+    node.call("SAVE")
+    backup = (node.folder / "dump.rdb").read_bytes()
+    node.call("FLUSHDB")
+    node.call("SET", "mistake", 1)
+    node.call("SAVE")
+    await_that(lambda: time.time() > node.call("LASTSAVE") + 1)
+    node.call("SET", "mistake", 2)
+    node.terminate() if stop == "clean" else node.kill()
+    (node.folder / "dump.rdb").write_bytes(backup)
+    node.directives["appendonly"] = "no"
+    if stop == "crash":
+        code, said = check_config(node)
+        assert code == 2 and "to load the snapshot, move that directory away" in said
+        shutil.rmtree(node.folder / "appendonlydir")
+    assert node.start().call("DBSIZE") == KEYS
+    node.terminate()
+    del node.directives["appendonly"]
+    assert node.start().call("DBSIZE") == KEYS
+
+
 def await_later_file_time(node: harness.Node) -> None:
     """File times advance in steps of some milliseconds. This waits until a new file is later than all writes."""
     now, probe = time.time(), node.folder / "probe"
