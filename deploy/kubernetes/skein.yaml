@@ -196,6 +196,7 @@ spec:
         - --cluster-announce-human-nodename=$(POD_NAME)
         - --cluster-announce-machine=$(NODE_NAME)
         - --proxy-port=6380
+        - --write-commit=in-sync
         - --cluster-local-state=user/skein-reload
         - --aclfile=/run/skein/users.acl
         - --include=/run/skein/auth.conf
