@@ -161,7 +161,7 @@ absl::StatusOr<Config> LoadConfig(int argc, const char* const* argv, LoadMode* m
     char path[PATH_MAX];
     if (realpath(line.file.c_str(), path) != nullptr) config.config_file = path;
   }
-  ConfigSource source{"", line.directives, {}};
+  ConfigSource source{"", line.directives, {}, {}};
   if (line.standard_input) {
     const absl::StatusOr<std::string> text = storage::ReadText(std::cin, "standard input", kMaxTextFileBytes);
     if (!text.ok()) return text.status();
