@@ -241,7 +241,7 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
         env_.locks->ShardOf(host)->Find(db(), storage::Key(key, slot), storage::Shard::Touch::kNo) != nullptr;
     return Routing::Presence{.missing = here ? 0u : 1u,
                              .existing = here ? 1u : 0u,
-                             .other_database = UsesOtherDatabase({&spec, inner_.argv}, db(), *call_.config)};
+                             .undeclared = UsesUndeclaredKeys({&spec, inner_.argv}, db(), *call_.config)};
   };
   const Verdict verdict = host.shared_state().gate.routing->Decide(
       slot, spec, call_.caller, /*multiple_keys=*/true, call_.config->cluster_allow_reads_when_down, presence);

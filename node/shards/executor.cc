@@ -10,6 +10,7 @@
 #include "node/api/refusals.h"
 #include "node/shards/admission.h"
 #include "node/util/numbers.h"
+#include "node/util/words.h"
 #include "storage/log/record_log.h"
 #include "storage/save/saver.h"
 
@@ -27,6 +28,15 @@ void TrackReads(const Call& call, ShardHost& host) {
   if ((call.spec->flags & kFlagReadonly) == 0 || RunsScript(*call.spec)) return;
   ForEachKey(*call.spec, call.argv,
              [&](uint32_t key, uint32_t) { host.TrackKey(call.argv[key], call.caller.client_id); });
+}
+
+bool SortNamesKeysByPattern(Args argv) {
+  for (size_t i = 2; i + 1 < argv.size(); ++i) {
+    const bool takes_pattern = IsWord(argv[i], "by") || IsWord(argv[i], "get");
+    if (takes_pattern && argv[i + 1].find('*') != std::string_view::npos) return true;
+    if (takes_pattern || IsWord(argv[i], "store")) ++i;
+  }
+  return false;
 }
 
 // Makes the open records of these storage shards survive a crash or failover together.
@@ -47,13 +57,13 @@ uint32_t DatabaseAfter(const QueuedCall& call, uint32_t db, const Config& config
   return selects && !storage::IsWhole(db) ? static_cast<uint32_t>(chosen) : db;
 }
 
-bool UsesOtherDatabase(const QueuedCall& call, uint32_t db, const Config& config) {
-  return !call.spec->keys.empty() &&
-         std::ranges::any_of(DatabaseArguments(call.spec->name, call.argv), [&](uint32_t i) {
-           int64_t named = 0;
-           return ParseInt64(call.argv[i], &named) && named != db && named >= 0 &&
-                  named < int64_t{UsableDatabases(config)};
-         });
+bool UsesUndeclaredKeys(const QueuedCall& call, uint32_t db, const Config& config) {
+  if (call.spec->keys.empty()) return false;
+  if (std::string_view(call.spec->name).starts_with("sort")) return SortNamesKeysByPattern(call.argv);
+  return std::ranges::any_of(DatabaseArguments(call.spec->name, call.argv), [&](uint32_t i) {
+    int64_t named = 0;
+    return ParseInt64(call.argv[i], &named) && named != db && named >= 0 && named < int64_t{UsableDatabases(config)};
+  });
 }
 
 const CommandSpec& JudgedAs(uint32_t flags) {
@@ -130,7 +140,7 @@ absl::Status Executor::MayLog(ShardHost& host) const {
   Routing::Presence found{.one_key = true};
   const auto add = [&](const QueuedCall& call) {
     db = DatabaseAfter(call, db, loop_->config());
-    found.other_database = found.other_database || UsesOtherDatabase(call, db, loop_->config());
+    found.undeclared = found.undeclared || UsesUndeclaredKeys(call, db, loop_->config());
     std::vector<uint32_t> positions;
     if (call.spec->scope != Scope::kSession || (call.spec->acl & kAclTransaction) != 0) {
       FindKeys(*call.spec, call.argv, &positions);

@@ -81,8 +81,8 @@ class Routing {
   // depends on it.
   struct Presence {
     uint32_t missing = 0, existing = 0;
-    bool one_key = false;         // all of them are the same
-    bool other_database = false;  // it also uses a key in a database that is not selected, which may be on either node
+    bool one_key = false;     // all of them are the same
+    bool undeclared = false;  // it also uses other keys, which may be on either node
   };
   template <typename Look>
   Verdict Decide(uint16_t slot, const CommandSpec& spec, const Caller& caller, bool multiple_keys,
@@ -104,14 +104,13 @@ class Routing {
         [[fallthrough]];
       case SlotState::kMigrating: {
         const Presence p = presence();
-        if (p.missing == 0) return p.other_database ? Verdict::kTryAgain : Verdict::kServe;
+        if (p.missing == 0) return p.undeclared ? Verdict::kTryAgain : Verdict::kServe;
         return p.existing != 0 ? Verdict::kTryAgain : Verdict::kAsk;
       }
       case SlotState::kImporting:
         if ((caller.asking && ServesAsking(slot)) || (spec.flags & kFlagAsking)) {
           const Presence p = presence();
-          return p.other_database || (multiple_keys && p.missing != 0 && !p.one_key) ? Verdict::kTryAgain
-                                                                                     : Verdict::kServe;
+          return p.undeclared || (multiple_keys && p.missing != 0 && !p.one_key) ? Verdict::kTryAgain : Verdict::kServe;
         }
         return Verdict::kMoved;
       case SlotState::kGiven:

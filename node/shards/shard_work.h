@@ -26,8 +26,9 @@ struct QueuedCall {
 
 // The selected database after a queued command has run in `db`.
 uint32_t DatabaseAfter(const QueuedCall& call, uint32_t db, const Config& config);
-// Whether the command uses a key in a database other than `db`, as MOVE does.
-bool UsesOtherDatabase(const QueuedCall& call, uint32_t db, const Config& config);
+// Whether the command uses keys beside those that it names in `db`: in another database as MOVE does, or by a pattern
+// of SORT.
+bool UsesUndeclaredKeys(const QueuedCall& call, uint32_t db, const Config& config);
 
 // What a script or a transaction may use besides the keys that its commands name.
 enum class Reach : uint8_t { kNamedKeys, kSlot, kAnyKey };

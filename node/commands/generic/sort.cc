@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "node/api/allocation_check.h"
-#include "node/api/node.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/hash/hash_lookup.h"
 #include "node/commands/lookup.h"
@@ -104,19 +103,11 @@ struct SortOptions {
   std::string_view store;  // data() null: the reply is the result
 };
 
-// Whether the keys of the slot may be divided between two shards.
-bool IsOpen(const bus::Topology& topology, uint16_t slot) {
-  const auto has = [slot](const auto& moves) { return std::ranges::count(moves, slot, &bus::SlotMove::slot) != 0; };
-  return has(topology.migrating) || has(topology.importing) || has(topology.primary_migrating);
-}
-
 // False: the error has been written.
 bool TakePattern(Call& call, std::string_view option, const Pattern& pattern, uint16_t slot) {
-  if (!Sharded(*call.config) || pattern.is_element() || (option == "BY" && pattern.is_constant())) return true;
-  if (storage::IsWhole(call.caller.db) || pattern.StaysIn(slot)) {
-    if (pattern.is_constant() || !IsOpen(*call.node->topology(), slot)) return true;
-    call.reply->Error("TRYAGAIN The keys that the pattern of SORT names are being migrated");
-    return false;
+  if (!Sharded(*call.config) || storage::IsWhole(call.caller.db) || pattern.is_element() ||
+      (option == "BY" && pattern.is_constant()) || pattern.StaysIn(slot)) {
+    return true;
   }
   call.reply->Error(std::string("ERR ").append(option).append(
       " option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."));

@@ -247,6 +247,9 @@ def test_sort_does_not_take_moved_keys_for_missing(make_node: MakeNode) -> None:
     for option in ("BY", "GET"):
         with pytest.raises(resp.Error, match="^TRYAGAIN"):
             source.call("SORT", numbers, option, TAG + "*", "ALPHA")
+    with source.client() as client:
+        refused = client.pipeline([["MULTI"], ["SORT", numbers, "GET", TAG + "*"], ["LTRIM", numbers, 1, -1], ["EXEC"]])
+        assert isinstance(refused[-1], resp.Error)
     assert source.call("SORT", numbers, "BY", "nosort", "GET", "#") == [b"1", b"0"]
     set_slot(source, "STABLE")
     assert source.call("SORT", numbers, "GET", TAG + "*") == [key.encode() for key in KEYS[:2]]
