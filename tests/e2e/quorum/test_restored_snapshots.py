@@ -219,3 +219,13 @@ def test_a_whole_cluster_is_restored_in_whichever_order_it_stops(make_node: Make
         await_in_sync(primary, replica)
         doctor.expect_keys(primary, BACKED_UP, tag)
         assert replica.call("DBSIZE") == BACKED_UP
+
+
+def test_a_restore_with_appendonly_no_becomes_the_data_of_the_shard(make_node: MakeNode, tmp_path: Path) -> None:
+    shard = Shard(make_node, tmp_path)
+    stop(shard.replica, shard.primary)
+    shard.put_backup(shard.primary)
+    shard.primary.directives["appendonly"] = "no"
+    shard.primary.start()
+    shard.replica.start()
+    shard.expect_restored()
