@@ -153,9 +153,7 @@ class Comparison {
   }
 
   void Judge(const Key& key, const KeyValue& original, const KeyValue& copy, Clock::time_point now) {
-    // The two sides expire a key at slightly different moments.
-    constexpr storage::UnixMillis kExpiryHorizonMs = 5000;
-    if (SameValue(original, copy, storage::WallClock() + kExpiryHorizonMs)) {
+    if (SameValue(original, copy, storage::WallClock())) {
       equal_ += original.exists() ? 1 : 0;
       return Dismiss(key);
     }
@@ -165,8 +163,12 @@ class Comparison {
     if (is_new) suspect_bytes_ += kBytesPerSuspect + key.name.size();
     if (std::exchange(suspect.original, ours) != ours) suspect.unchanged_since = now;
     suspect.copy_has_changed |= suspect.copy != theirs;
-    const bool has_settled = now - suspect.unchanged_since >= settle_;
-    if (!has_settled && now - suspect.since < 3 * settle_) return;
+    // The two sides expire a key at slightly different moments, so a difference that is about to expire gets that time.
+    constexpr std::chrono::milliseconds kExpiryHorizon(5000);
+    const bool expires = SameValue(original, copy, storage::WallClock() + kExpiryHorizon.count());
+    const bool has_settled = !expires && now - suspect.unchanged_since >= settle_;
+    const Clock::duration limit = 3 * settle_ + (expires ? kExpiryHorizon : Clock::duration());
+    if (!has_settled && now - suspect.since < limit) return;
     Dismiss(key);
     if (has_settled || !suspect.copy_has_changed) {
       NoteDifference(key, !copy.exists() ? "missing" : !original.exists() ? "extra" : "different");

@@ -1,5 +1,7 @@
 """skein-admin compare."""
 
+import concurrent.futures
+
 import pytest
 
 from conftest import skein_only
@@ -54,3 +56,14 @@ def test_a_standby_is_compared_under_writes(make_node: Factory, start_link: Fact
     result = admin_json("compare", at(source), at(standby), "--settle", 0.3, code=1)
     writer.check(source)
     assert [one["key"] for one in result["differences"]] == [KEY]
+
+
+def test_a_short_ttl_excuses_a_missing_key_only_if_it_expires(make_node: Factory) -> None:
+    source, target = standalone(make_node), standalone(make_node)
+    source.call("SET", "expires", 1, "PX", 2000)
+    source.call("SET", "renewed", 1, "PX", 4000)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        compared = pool.submit(admin_json, "compare", at(source), at(target), "--settle", 0.1, code=1)
+        while not concurrent.futures.wait([compared], timeout=0.1).done:
+            source.call("PEXPIRE", "renewed", 4000)
+    assert [one["key"] for one in compared.result()["differences"]] == ["renewed"]
