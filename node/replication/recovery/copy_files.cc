@@ -154,7 +154,7 @@ void CopyFiles::AfterPromotionSaved(OriginFile::Done done) {
     if (saved.ok() || !needed) return done(absl::OkStatus());
     done(absl::FailedPreconditionError(
         "cannot record the promotion, so a restart could discard new writes: " + std::string(saved.message()) +
-        "; this node neither replicates nor accepts writes until you repeat the command or give it a primary"));
+        "; this node neither replicates nor accepts writes until you repeat the command"));
   });
 }
 
