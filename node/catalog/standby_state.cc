@@ -68,12 +68,17 @@ bool StandbyState::TakeRole(const CatalogEntries& entries, int64_t now_ms) {
   const StandbyRole role = StandbyRole::In(entries);
   CatalogEntries users = WithPrefix(entries, kUserPrefix);
   static const auto* const no_rules = new auto(std::make_shared<const std::string>());
-  for (const auto& [name, mark] : WithPrefix(entries, kFollowedUserPrefix)) users.try_emplace(name, *no_rules);
+  for (const auto& [name, mark] : WithPrefix(entries, kFollowedUserPrefix)) {
+    users.try_emplace(name, *no_rules);
+    users.emplace(Cat(name, kFollowedUserSuffix), mark);
+  }
   const storage::MutexLock lock(&mutex_);
   if (users != users_) {
     users_ = std::move(users);
     users_digest_ = 0;
-    for (const auto& [name, rules] : users_) users_digest_ += rules->empty() ? 0 : Digest64(Cat(name, " ", *rules));
+    for (const auto& [name, rules] : users_) {
+      if (!rules->empty() && !name.ends_with(kFollowedUserSuffix)) users_digest_ += Digest64(Cat(name, " ", *rules));
+    }
   }
   if (role == role_) return false;
   LOG(INFO) << "the role of this cluster is now " << role.name << ", in generation " << role.generation;

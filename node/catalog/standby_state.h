@@ -20,8 +20,11 @@ inline constexpr char kStandbyNeedsSharedState[] =
     "this node belongs to a standby cluster, and would accept writes without the shared state. Keep "
     "cluster-shared-state yes until skein-admin promote has made the cluster writable";
 
-// A user has such an entry once it has been equal to the source's. Only those users are deleted with the source's.
+// A user has such a mark once it has been equal to the source's. Only those users are deleted with the source's. The
+// value is a digest of the rules that both last had.
 inline constexpr std::string_view kFollowedUserPrefix = "standby/followed/";
+// Follows a user's name where its mark is listed among the users. No name contains a space.
+inline constexpr std::string_view kFollowedUserSuffix = " followed";
 
 struct StandbyRole {
   uint64_t serial = 0;           // counts the changes of the role
@@ -77,7 +80,7 @@ class StandbyState {
   StandbyGate gate() const;
   std::string note() const;
   // The shared users by name, as of the last TakeRole, and a digest of them. A user that has followed another
-  // cluster's, and has since been deleted here, has empty rules and is not in the digest.
+  // cluster's, and has since been deleted here, has empty rules and is not in the digest. Nor are the marks.
   CatalogEntries users() const;
   uint64_t users_digest() const;
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "node/acl/access_control.h"
+#include "node/acl/digest.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
 #include "node/catalog/catalog_service.h"
@@ -17,7 +18,7 @@ namespace {
 
 // Makes the standby's users those of the source, except where that could lock out its operators, link or replicas.
 struct FollowUsersEdit {
-  CatalogEntries wanted;       // by name; the rules of a user that the source has deleted are empty
+  CatalogEntries wanted;       // as StandbyState::users() of the source
   std::set<std::string> kept;  // These users never follow.
   const CommandSpec* command;  // STANDBY SETUSERS
   CommandTable commands;
@@ -38,10 +39,16 @@ struct FollowUsersEdit {
       if (followed.contains(name)) changes[Cat(kFollowedUserPrefix, name)] = nullptr;
       if (present.contains(name)) changes[Cat(kUserPrefix, name)] = nullptr;
     };
+    // If the source has been this cluster's standby, it has the mark instead.
+    const auto was_equal = [&](const std::string& name) {
+      const auto own = present.find(name), mark = wanted.find(Cat(name, kFollowedUserSuffix));
+      return followed.contains(name) ||
+             (own != present.end() && mark != wanted.end() && *mark->second == Cat(Digest64(*own->second)));
+    };
     for (const auto& [name, rules] : wanted) {
-      if (kept.contains(name)) continue;
+      if (kept.contains(name) || name.ends_with(kFollowedUserSuffix)) continue;
       if (rules->empty()) {
-        remove(name);
+        if (was_equal(name)) remove(name);
         continue;
       }
       const absl::StatusOr<UserRules> user = ParseSharedUser(name, *rules, commands);
@@ -49,10 +56,12 @@ struct FollowUsersEdit {
       const std::string described = user->Describe();
       const auto own = present.find(name);
       if (own == present.end() || *own->second != described) {
-        if (own != present.end() && !followed.contains(name) && IsAdministrator(name, *own->second)) continue;
+        if (own != present.end() && !was_equal(name) && IsAdministrator(name, *own->second)) continue;
         PutEntry(kUserPrefix, name, described, &changes);
       }
-      if (!followed.contains(name)) PutEntry(kFollowedUserPrefix, name, "yes", &changes);
+      const std::string digest = Cat(Digest64(described));
+      if (const auto mark = followed.find(name); mark == followed.end() || *mark->second != digest)
+        PutEntry(kFollowedUserPrefix, name, digest, &changes);
     }
     for (const auto& [name, mark] : followed) {
       if (!wanted.contains(name) && !kept.contains(name)) remove(name);

@@ -84,6 +84,7 @@ absl::StatusOr<std::vector<std::string>> DifferencesOfUsers(Site& source, Site& 
   theirs->try_emplace("default");
   for (const auto& [name, rules] : *ours) {
     const std::vector<std::string_view> words = Split(rules, " ");
+    if (name.find(' ') != name.npos) continue;  // It is a mark of a user that has followed another cluster's.
     // A link has a login of its own for each cluster.
     if (std::ranges::count(words, "+standby") != 0) continue;
     const auto other = theirs->find(name);

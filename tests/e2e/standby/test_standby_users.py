@@ -88,3 +88,31 @@ def test_a_link_without_rights_to_users_follows_the_keys(make_node: Factory, sta
     assert "does not follow the users" in link.output() and standby.call("ACL", "GETUSER", "link") is None
     source.call("SET", KEY, 1)
     await_same([source], [standby])
+
+
+def test_an_administrator_changed_after_a_promotion_follows_on_the_way_back(make_node: Factory, start_link: Factory,
+                                                                            tmp_path: pathlib.Path) -> None:
+    east, west = single_nodes(make_node)
+    east.call("ACL", "SETUSER", "app", "on", ">first", "~*", "+@all")
+    link = start_link(east, west)
+    east.call("ACL", "SETUSER", "app", "resetpass", ">second")
+    await_that(lambda: accepts(west, "app", "second"))
+    link.stop()
+    admin("promote", at(west), "--accept-data-loss")
+    west.call("ACL", "SETUSER", "app", "resetpass", ">third")
+    admin("rejoin", at(west), at(east), "--save-to", str(tmp_path / "unsent"))
+    start_link(west, east)
+    assert accepts(east, "app", "third") and not accepts(east, "app", "second")
+
+
+def test_a_new_user_of_the_standby_may_have_the_name_of_a_deleted_one(make_node: Factory, start_link: Factory) -> None:
+    east, west = single_nodes(make_node)
+    east.call("ACL", "SETUSER", "app", "on", ">word", "~*", "+@read")
+    start_link(east, west)
+    admin("switchover", at(east), at(west))
+    west.call("ACL", "DELUSER", "app")
+    await_that(lambda: east.call("ACL", "GETUSER", "app") is None)
+    east.call("ACL", "SETUSER", "app", "on", ">own", "+info")
+    west.call("ACL", "SETUSER", "later", "on", ">word")
+    await_that(lambda: accepts(east, "later", "word"))
+    assert accepts(east, "app", "own")
