@@ -204,14 +204,11 @@ absl::StatusOr<Ready> TakeDump(const DataSetOptions& options, const Verdict& ver
   absl::Status status;
   if (verdict.newest == Newest::kEach) {
     status = Merge(options, verdict.from_dump);
-  } else if (options.append_only || !verdict.restored_over.empty()) {
+  } else if (options.append_only) {
     LOG_IF(WARNING, !verdict.restored_over.empty())
         << DumpPath(options) << ": this node has not written this file, so it replaces the data in "
         << AppendDir(options) << SeeRunbook("switched-off");
-    // A restore replaces the implied AOF of the last run in the same way even if this run has none.
-    DataSetOptions importing = options;
-    if (!options.append_only) importing.append_only = importing.aof_implied = true;
-    status = ConvertAndNote(importing, {ImportSource::Kind::kRdb, name, DumpPath(options), {options.append_dir}},
+    status = ConvertAndNote(options, {ImportSource::Kind::kRdb, name, DumpPath(options), {options.append_dir}},
                             verdict.restored_over);
   } else {
     return Ready{.older = {options.append_dir}};

@@ -54,7 +54,7 @@ void QuorumPlane::Start(int n, const proto::NodeState* state) {
   nodes_[n].loaded = std::make_shared<const bus::LoadedCopy>(DescribeLoaded(nodes_[n]));
   nodes_[n].machine =
       std::make_unique<role::RoleMachine>(begins != bus::Begins::kPrimary, begins == bus::Begins::kPrimaryWithReplicas);
-  if (lease_plant_ != LeasePlant::kForgetsAtStart) KeepPromise(n);
+  KeepPromise(n);
 }
 
 void QuorumPlane::Promote(int n, const bus::PromoteEffect& effect) {

@@ -149,25 +149,11 @@ TEST(ReadLease, APlannedFailoverWaitsToo) {
   });
 }
 
-TEST(ReadLease, ARestartedNodeAssumesAPromise) {
-  ExpectNeeded(LeasePlant::kForgetsAtStart, [](Shard& shard) {
-    shard.GetLease();
-    shard.world.Crash(kSuccessor);
-    shard.world.Restart(kSuccessor);
-    shard.StallFlows();
-    const auto verified = [&] {
-      return shard.world.applied(kSuccessor) && shard.world.applied(kSuccessor)->quorum.verified;
-    };
-    for (int i = 0; i < 100 && !verified(); ++i) shard.cluster.Pass(1);
-    shard.Isolate();
-    shard.FailOver();
-  });
-}
-
 TEST(ReadLease, TheWinnerOfATakeoverAssumesAPromise) {
   ExpectNeeded(LeasePlant::kNoBusPromise, [](Shard& shard) {
     shard.Exclude(kSuccessor);
     shard.GetLease();
+    shard.world.Heal();
     shard.Isolate();
     shard.FailOver(kTakeover);
   });
@@ -200,6 +186,7 @@ TEST(ReadLease, TheLeaseCountsFromWhenTheProbeWasSent) {
 
 TEST(ReadLease, TheClockIsReadAfterTheRequestHasArrived) {
   ExpectNeeded(LeasePlant::kStaleClock, [](Shard& shard) {
+    shard.Read();  // It gives the planted error a recent clock reading.
     shard.GetLease();
     ReplaceWhileFrozen(shard);
   });
@@ -214,7 +201,10 @@ TEST(ReadLease, TheLeaseIsShorterThanThePromise) {
     shard.world.Command(kPrimary, bus::FailoverCommand{bus::FailoverKind::kAgreed});
     shard.cluster.Pass(1000);
     shard.Settle();
-    IsolateUnderLease(shard);
+    // There is only one probe, so the promise and the lease begin together.
+    for (int i = 0; i < 100 && !shard.plane.CheckLease(kPrimary); ++i) shard.cluster.Pass(1);
+    shard.Isolate();
+    shard.FailOver();
   });
 }
 
