@@ -26,6 +26,14 @@ absl::Status MayBeRestore(const DataSetOptions& options) {
                                        SeeRunbook("switched-off"));
 }
 
+absl::Status CannotRestoreShard(const DataSetOptions& options) {
+  return absl::FailedPreconditionError(
+      DumpPath(options) +
+      ": this node has not written this file, and with 'appendonly no' its replicas would replace it;"
+      " to restore it, start once without that directive, and to load the AOF, move the snapshot away" +
+      SeeRunbook("switched-off"));
+}
+
 Lsn SumOfEnds(const FoundLog& log) {
   Lsn sum = 0;
   for (const FoundLog::PerShard& shard : log.shards) sum += shard.end;
@@ -146,8 +154,10 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   if (!known.ok()) return known.status();
   // Only with an explicit `appendonly yes` does a user not expect the RDB file to be loaded.
   const bool restores = options.aof_implied || !options.append_only;
-  if (restores && known->foreign && !known->noted && log.read && known->stopped_at == SumOfEnds(log))
+  if (restores && known->foreign && !known->noted && log.read && known->stopped_at == SumOfEnds(log)) {
+    if (!options.append_only && options.cluster_databases != 0) return CannotRestoreShard(options);
     return Verdict{.newest = Newest::kDump, .restored_over = log.shards};
+  }
   if (absl::IsDataLoss(dump.status()) || absl::IsUnimplemented(dump.status())) {
     // It cannot be the data of a node whose log was on. Of another it may be all there is.
     return log.off == 0 ? absl::StatusOr<Verdict>(Verdict{}) : OfImportedRdb(DumpPath(options), dump.status());

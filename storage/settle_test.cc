@@ -417,17 +417,18 @@ TEST(SettleDamage, ADamagedFileIsRefusedIfItIsTheNewest) {
 }
 
 TEST(SettleDamage, ADamagedFileThatTheLogHasAllOfIsNotRead) {
-  for (const bool append_only : {true, false}) {
-    Disk disk = std::make_unique<FaultFileSystem>();
-    const Contents want = Life(&disk, true, 1, false, [](ServedData* data) {
-      Fill(data, "saved");
-      Save(data);
-      Fill(data, "logged");
-    });
-    FlipABit(disk.get(), kDump);
-    EXPECT_EQ(DataSet::Check(With(disk.get(), append_only, 1)), absl::OkStatus());
-    EXPECT_EQ(Life(&disk, append_only, 1, false, [](ServedData*) {}), want);
-  }
+  Disk disk = std::make_unique<FaultFileSystem>();
+  const Contents want = Life(&disk, true, 1, false, [](ServedData* data) {
+    Fill(data, "saved");
+    Save(data);
+    Fill(data, "logged");
+  });
+  FlipABit(disk.get(), kDump);
+  // A user who turns the AOF off may have changed the file on purpose, to restore it.
+  const absl::Status without_log = DataSet::Check(With(disk.get(), /*append_only=*/false, 1));
+  EXPECT_NE(without_log.message().find("either may have been restored"), std::string::npos) << without_log;
+  EXPECT_EQ(DataSet::Check(With(disk.get(), /*append_only=*/true, 1)), absl::OkStatus());
+  EXPECT_EQ(Life(&disk, /*append_only=*/true, 1, false, [](ServedData*) {}), want);
 }
 
 std::string NameOf(const testing::TestParamInfo<std::tuple<size_t, bool, uint32_t, bool>>& info) {

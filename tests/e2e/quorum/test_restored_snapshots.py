@@ -221,11 +221,12 @@ def test_a_whole_cluster_is_restored_in_whichever_order_it_stops(make_node: Make
         assert replica.call("DBSIZE") == BACKED_UP
 
 
-def test_a_restore_with_appendonly_no_becomes_the_data_of_the_shard(make_node: MakeNode, tmp_path: Path) -> None:
+def test_a_restore_with_appendonly_no_is_refused_instead_of_being_undone(make_node: MakeNode, tmp_path: Path) -> None:
     shard = Shard(make_node, tmp_path)
     stop(shard.replica, shard.primary)
     shard.put_backup(shard.primary)
-    shard.primary.directives["appendonly"] = "no"
+    refused = harness.run([*shard.primary.command(), "--appendonly", "no"], check=False)
+    assert refused.returncode == 2 and "start once without that directive" in refused.stdout + shard.primary.log_text()
     shard.primary.start()
     shard.replica.start()
     shard.expect_restored()
