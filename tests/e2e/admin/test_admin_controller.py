@@ -8,7 +8,7 @@ from redis.cluster import RedisCluster
 
 from conftest import skein_only
 from support.admin_tool import Factory
-from support.fake_kubernetes import Pod, StatefulSet
+from support.fake_kubernetes import StatefulSet
 
 pytestmark = [skein_only, pytest.mark.slow]
 KEYS = 100
