@@ -21,18 +21,23 @@ def workers(node):
     return found
 
 
+def real_and_reported_workers(node):
+    """The bus publishes its statistics after it has started or stopped a worker, so the two may differ briefly."""
+    return workers(node), int(node.cluster_info()["cluster_bus_io_threads"])
+
+
 def test_a_quiet_node_has_no_workers_until_it_is_told_to(make_node):
     nodes = [make_node() for _ in range(3)]
     clusters.form(nodes)
     node = nodes[0]
     assert node.call("CONFIG", "GET", "bus-io-threads") == [b"bus-io-threads", b"auto"]
-    assert (workers(node), node.cluster_info()["cluster_bus_io_threads"]) == (0, "0")
+    assert real_and_reported_workers(node) == (0, 0)
     for value, count in (("2", 2), ("auto", None), ("3", 3), ("1", 1), ("0", 0), ("AUTO", 0)):
         assert node.call("CONFIG", "SET", "bus-io-threads", value) == b"OK"
         assert node.call("CONFIG", "GET", "bus-io-threads")[1] == value.lower().encode()
         if count is not None:
-            poll_until(lambda: workers(node) == count, 10, lambda: workers(node))
-            assert node.cluster_info()["cluster_bus_io_threads"] == str(count)
+            poll_until(lambda: real_and_reported_workers(node) == (count, count), 10,
+                       lambda: real_and_reported_workers(node))
     for value in ("-1", "65", "many", ""):
         with pytest.raises(resp.Error) as caught:
             node.call("CONFIG", "SET", "bus-io-threads", value)
