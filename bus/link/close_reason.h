@@ -45,7 +45,6 @@ enum class CloseReason : uint8_t {
   kPeerHasNoTls,
   kPeerHasTls,
   kTlsFailed,
-  kCertificateMismatch,  // another certificate than the one that this node id was first seen with
   kSecretWithdrawn,
   kTlsRenewed,
   kOverBufferLimit,
@@ -132,8 +131,6 @@ constexpr const char* CloseReasonName(CloseReason reason) {
       return "peer-has-tls";
     case CloseReason::kTlsFailed:
       return "tls-failed";
-    case CloseReason::kCertificateMismatch:
-      return "certificate-mismatch";
     case CloseReason::kSecretWithdrawn:
       return "secret-withdrawn";
     case CloseReason::kTlsRenewed:
@@ -217,9 +214,6 @@ constexpr const char* CloseReasonHint(CloseReason reason) {
       return "the peer speaks TLS and this node has tls-cluster no: set tls-cluster the same on both";
     case CloseReason::kTlsFailed:
       return "compare tls-cluster, tls-ca-cert-file and the certificates of both";
-    case CloseReason::kCertificateMismatch:
-      return "the node id was first seen with a certificate for different names; if they were changed on purpose, "
-             "restart this node";
     default:
       return nullptr;
   }

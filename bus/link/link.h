@@ -69,7 +69,6 @@ struct Link {
   std::optional<SecretKey> proven_by;  // the identity of the cluster-secret
   PeerCredentials credentials;         // without a cluster-secret; proven once the link is up
   TlsContextPtr tls;                   // what its TLS is made with; null: none
-  std::string certificate;             // the names in the peer's
   int64_t renew_ms = 0;                // when it is renewed; 0: never
   std::unique_ptr<Renewal> renewal;
   bool used = false;  // the handler may know the name of this inbound link

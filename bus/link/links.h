@@ -186,7 +186,6 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   uint64_t outbound() const { return outbound_.value(); }
   uint64_t unproven() const { return unproven_.value(); }
   size_t unproven_addresses() const { return unproven_by_address_.keys(); }
-  size_t pairings() const { return pairings_.size(); }
 
  private:
   struct Handles;  // libuv's
@@ -221,7 +220,6 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   void SetTags(Link* link, size_t secret);
   // The peer is who it says; false if that ended the link.
   bool Proven(Link* link);
-  bool MatchesCertificate(Link* link);
   void FinishTls(Link* link, int result, bool wants_write);
   void RenewAll();
   // Whether the peer has proven a current secret, or is admitted without one.
@@ -293,9 +291,6 @@ class Links {  // NOLINT(clang-analyzer-optin.performance.Padding): the rings' c
   std::set<std::pair<int64_t, LinkId>> renewals_;
   std::mt19937_64 jitter_{std::random_device{}()};
   HandshakeTurns turns_{static_cast<uint32_t>(jitter_())};
-  // The names of the certificate that each node id was first seen with; bounded.
-  std::map<std::string, std::string, std::less<>> pairings_;
-  std::deque<std::string> pairing_order_;
   std::vector<LinkId> dirty_;
   std::vector<LinkId> ready_;
   // Links of the class for publishing that want to read or write. They wait behind all others, and a turn has a budget

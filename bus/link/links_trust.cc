@@ -1,7 +1,5 @@
 #include <cerrno>
 
-#include "absl/strings/escaping.h"
-#include "absl/strings/str_cat.h"
 #include "bus/link/links.h"
 #include "bus/link/links_internal.h"
 #include "glog/logging.h"
@@ -20,8 +18,6 @@ CloseReason ShardingMismatch(bool peer_unsharded) {
   return peer_unsharded ? CloseReason::kPeerIsUnsharded : CloseReason::kPeerIsSharded;
 }
 
-constexpr size_t kMaxPairings = 16384;
-
 }  // namespace
 
 // ---- TLS
@@ -39,7 +35,6 @@ void Links::FinishTls(Link* link, int result, bool wants_write) {
     return End(link, reason, 0, nullptr, transport->error());
   }
   turns_.Remove(link->id);
-  link->certificate = transport->peer_names();
   link->state = Link::State::kHello;
   // What has come with the end of the handshake may be in the stream already, where no poll sees it.
   link->want_read = true;
@@ -223,7 +218,6 @@ bool Links::Proven(Link* link) {
   if (!IsTrusted(*link)) {
     return End(link, link->tagged ? CloseReason::kPeerNotAdmitted : CloseReason::kPeerHasNoKey), false;
   }
-  if (!MatchesCertificate(link)) return false;
   link->state = Link::State::kUp;
   deadlines_.erase({link->deadline_ms, link->id});
   link->unproven_count.Release();
@@ -239,23 +233,6 @@ bool Links::Proven(Link* link) {
     handler_->OnLinkUp(id);
   }
   return true;
-}
-
-bool Links::MatchesCertificate(Link* link) {
-  if (link->tls == nullptr) return true;
-  auto [at, first] = pairings_.try_emplace(link->peer_id, link->certificate);
-  if (first) {
-    pairing_order_.push_back(link->peer_id);
-    if (pairing_order_.size() > kMaxPairings) {
-      pairings_.erase(pairing_order_.front());
-      pairing_order_.pop_front();
-    }
-    return true;
-  }
-  if (at->second == link->certificate) return true;
-  End(link, CloseReason::kCertificateMismatch, 0, nullptr,
-      absl::StrCat("seen with '", absl::CEscape(at->second), "', now with '", absl::CEscape(link->certificate), "'"));
-  return false;
 }
 
 // ---- Secrets and certificates that change

@@ -59,8 +59,6 @@ class Transport {
   virtual void Shutdown() {}
   // Of the last failure, for people; empty if its errno says it all.
   virtual std::string error() const { return {}; }
-  // After the handshake: the names in the peer's certificate.
-  virtual std::string peer_names() const { return {}; }
   // The handshake failed because the peer does not speak TLS.
   virtual bool peer_is_plain() const { return false; }
 };

@@ -4,8 +4,6 @@
 
 #include <cerrno>
 
-#include "absl/strings/escaping.h"
-
 namespace skein::bus {
 
 TlsTransport::TlsTransport(const TlsContextPtr& context, int fd, bool dials)
@@ -39,14 +37,6 @@ ssize_t TlsTransport::Read(void* to, size_t length) {
 
 void TlsTransport::Shutdown() {
   if (done_) stream_->Shutdown();
-}
-
-std::string TlsTransport::peer_names() const {
-  const TlsPeer peer = stream_->peer();
-  // Escaped, so that no name can look like two.
-  std::string names = "CN:" + absl::CEscape(peer.common_name);
-  for (const std::string& name : peer.names) names += "\n" + absl::CEscape(name);
-  return names;
 }
 
 }  // namespace skein::bus

@@ -23,7 +23,6 @@ class TlsTransport : public Transport {
   bool short_read_is_all() const override { return false; }
   void Shutdown() override;
   std::string error() const override { return stream_->error(); }
-  std::string peer_names() const override;
   bool peer_is_plain() const override { return peer_is_plain_; }
 
  private:

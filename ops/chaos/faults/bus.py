@@ -10,7 +10,7 @@ from typing import Callable, Iterator
 from errors import Unexpected, await_true
 from faults.fault import fault
 from faults.processes import kill_a_few, stop_cleanly
-from fleet import Fleet, names
+from fleet import Fleet
 from judge.promise import Gone
 from needs import Need
 from node import Node
@@ -101,9 +101,6 @@ def tls_churn(scene: Scene) -> str:
     await_true(lambda: _handshakes(fleet) >= goal, 2 * fleet.timeout + 60,
                "not every link reconnected after the last renewal")
     well = scene.well()
-    strange = [node for node in fleet.nodes if "certificate-mismatch" in node.cluster_info()["cluster_bus_closes"]]
-    if strange:
-        raise Unexpected("%s reported a mismatch for a renewed certificate" % names(strange))
     return "%d certificates renewed and %s; all %d links renewed once more, %s" % (
         renewals.result(), "; ".join(killed), links, well)
 

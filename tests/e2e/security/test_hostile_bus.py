@@ -424,15 +424,11 @@ def test_the_bus_over_tls(make_node, certificates):
 
             assert grows(victim, "tls-failed", bare) == b""
             assert grows(victim, "tls-failed", stranger) == b""
-            # A certificate of the authority, and another member's id.
-            member = nodes[2].node_id()
-            thief = context("thief")
-            assert grows(victim, "certificate-mismatch", lambda: Peer(victim, thief).say(hello(member)).rest()) == b""
 
-    # New certificates of the same names reach every link, and the cluster does not notice.
+    # New certificates with other names reach every link, and the cluster does not notice.
     renewed_ms = time.time() * 1000
     for index, each in enumerate(nodes):
-        cert, key, _ = certificates("node-%d" % index, file="renewed-%d" % index)
+        cert, key, _ = certificates("renamed-%d" % index)
         assert each.call("CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key) == b"OK"
 
     def renewed():
