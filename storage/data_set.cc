@@ -386,8 +386,7 @@ absl::StatusOr<std::unique_ptr<DataSet>> DataSet::Open(const DataSetOptions& opt
     if (verdict->newest == Newest::kLog) {
       absl::Status status;
       if (!verdict->dump_in_log) status = KeepOlder(options, options.save.rdb_name, options.append_dir);
-      const bool has_both = options.aof_implied || (options.append_only && !options.save.save_points.empty());
-      if (status.ok()) status = KnownSnapshots(options).Adopt(/*create=*/has_both);
+      if (status.ok()) status = KnownSnapshots(options).Adopt(/*create=*/options.append_only);
       if (status.ok() && !options.append_only) status = set->EndLogs();
       if (!status.ok()) return status;
       if (!converts) return set;

@@ -59,7 +59,7 @@ absl::Status SaveRun::Execute() {
   if (plan_.first) {
     if (result.ok() && plan_.queue->interrupted()) result = absl::CancelledError("cancelled");
     if (result.ok()) result = env_.logs->TakePlace();
-    if (!result.ok()) DetachLogs();
+    result.ok() ? ListPresentSnapshot() : DetachLogs();
   }
   return result;
 }

@@ -210,6 +210,8 @@ class SaveRun {
   void EncodeEarly(Part& part);
   void Encode(Part& part, SnapshotChunk& chunk);
   absl::Status FinishRdb();
+  // Lets a new AOF tell the RDB file that is there from one that somebody restores later.
+  void ListPresentSnapshot() const;
   absl::Status FinishRewrite(Part& part);
   // Installs the finished bases of all logs whose sync has failed.
   void ReviveLogs();

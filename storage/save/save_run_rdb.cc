@@ -115,6 +115,12 @@ absl::Status SaveRun::FinishRdb() {
   return known.Adopt(/*create=*/plan_.options.aof_implied || env_.logs != nullptr);
 }
 
+void SaveRun::ListPresentSnapshot() const {
+  const KnownSnapshots known(env_.fs, RdbDir(), JoinPath(RdbDir(), plan_.options.aof_name), plan_.options.rdb_name);
+  const absl::Status listed = known.Adopt(/*create=*/true);
+  LOG_IF(WARNING, !listed.ok()) << "cannot record the checksum of the RDB file: " << listed.message();
+}
+
 void SaveRun::StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan) {
   env->run_on_shard = [&shards](uint32_t shard, const std::function<void(Shard&)>& fn) { fn(*shards[shard]); };
   plan->rate = [] { return uint64_t{0}; };

@@ -68,6 +68,26 @@ def test_a_snapshot_that_is_restored_with_appendonly_no_is_not_ignored(make_node
     assert node.start().call("DBSIZE") == KEYS
 
 
+@pytest.mark.parametrize("stop", ["clean", "crash"])
+@pytest.mark.parametrize("at_startup", ["yes", "no"])
+def test_a_restore_is_noticed_by_a_node_that_has_never_saved(make_node: Make, tmp_path: pathlib.Path, at_startup: str,
+                                                             stop: str) -> None:
+    node = unset(make_node, appendonly=at_startup, save="").start()
+    node.call("CONFIG", "SET", "appendonly", "yes")
+    await_that(lambda: at_startup == "yes" or "the AOF is now active" in node.log_text())
+    await_that(lambda: int(node.info("persistence")["aof_rewrite_in_progress"]) == 0)
+    write(node)
+    harness.run(["redis-cli", "-p", node.port, "--rdb", tmp_path / "backup"])
+    second = int(time.time())
+    await_that(lambda: int(time.time()) > second)  # A snapshot has its time in seconds.
+    node.call("FLUSHDB")
+    node.call("SET", "mistake", 1)
+    node.terminate() if stop == "clean" else node.kill()
+    shutil.copy(tmp_path / "backup", node.folder / "dump.rdb")
+    node.directives["appendonly"] = "no"
+    assert (node.start() if stop == "clean" else follow_advice(node, "appendonlydir")).call("DBSIZE") == KEYS
+
+
 def await_later_file_time(node: harness.Node) -> None:
     """File times advance in steps of some milliseconds. This waits until a new file is later than all writes."""
     now, probe = time.time(), node.folder / "probe"
