@@ -79,6 +79,7 @@ struct ClientState {
   bool blocked = false;  // waits in WAIT or WAITAOF
   int32_t queued = -1;   // commands since MULTI; -1: there was none
   bool close_after_reply = false, close_now = false;
+  bool closed_plain_port = false;  // Its last CONFIG SET has done so.
   ClientReplyMode reply_mode = ClientReplyMode::kOn;
   std::string last_command;  // "client|list"
   uint64_t total_commands = 0, net_in = 0, net_out = 0;

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/config/check.h"
+#include "node/config/tls_only.h"
 #include "node/shards/blocked_clients.h"
 
 namespace skein::node {
@@ -121,6 +123,24 @@ void Connections::CloseLater(ClientSession& s) {
 
 void Connections::CloseAll() {
   while (!sessions_.empty()) Close(*sessions_.back());
+}
+
+bool Connections::CloseIfPlainPortHasClosed() {
+  const Config& config = loop_->config();
+  const bool was_tls_only = std::exchange(tls_only_, config.port == 0 && config.tls_port != 0);
+  if (was_tls_only || !tls_only_) return false;
+  for (ClientSession* s : sessions_) {
+    if (s->tls != nullptr || s->st.unix_socket || s->st.forwarded || s->internal) continue;
+    const bool dialed = s->st.laddr.empty();
+    const bool needs_tls = dialed           ? DialsOnlyTls(config)
+                           : s->st.proxied  ? ProxyUsesTls(config)
+                           : s->st.sentinel ? SentinelUsesTls(config)
+                                            : true;
+    // The client that has closed the port must still be able to save that change.
+    if (!needs_tls || std::exchange(s->st.closed_plain_port, false)) continue;
+    s->Close(/*after_replies=*/!s->is_link() && s->block == nullptr && !s->st.blocked);
+  }
+  return true;
 }
 
 // ---- Waiting

@@ -48,6 +48,9 @@ class Connections {
   // Checks the session's close flags at the end of the batch.
   void CloseLater(ClientSession& s);
   void CloseAll();
+  // Call this after each change of the configuration. If the change has closed the plain port, it closes the
+  // unencrypted connections that could no longer be opened, and returns true.
+  bool CloseIfPlainPortHasClosed();
 
   // ---- Waiting
   void Park(ClientSession& s, node::Park why);
@@ -104,6 +107,7 @@ class Connections {
   Fifo<uint64_t> resume_later_;
   Timer pause_timer_;
   bool paused_writes_only_ = false;  // the CLIENT PAUSE mode when the last of paused_ was parked
+  bool tls_only_ = false;            // The node had only a TLS port at the last change of the configuration.
   size_t scan_next_ = 0;
   int64_t rebalanced_ms_ = 0;
 };

@@ -7,8 +7,6 @@
 #include "node/api/refusals.h"
 #include "node/catalog/command_wait.h"
 #include "node/commands/table.h"
-#include "node/config/check.h"
-#include "node/config/tls_only.h"
 #include "node/log/logging.h"
 #include "node/migration/migration_control.h"
 #include "node/replication/replication_service.h"
@@ -95,22 +93,10 @@ void LoopImpl::OnConfig() {
   meter_.Configure();
   scripts_.Configure(config());
   tick_.Repeat(1000 / std::max<uint32_t>(1, config().hz));
-  const bool tls_only = config().port == 0 && config().tls_port != 0;
-  if (!std::exchange(tls_only_, tls_only) && tls_only) ClosePlainConnections();
+  if (connections_.CloseIfPlainPortHasClosed()) ClosePlainFlows();
 }
 
-void LoopImpl::ClosePlainConnections() {
-  for (ClientSession* s : connections_.sessions()) {
-    if (s->tls != nullptr || s->st.unix_socket || s->st.forwarded || s->internal) continue;
-    const bool dialed = s->st.laddr.empty();
-    const bool needs_tls = dialed           ? DialsOnlyTls(config())
-                           : s->st.proxied  ? ProxyUsesTls(config())
-                           : s->st.sentinel ? SentinelUsesTls(config())
-                                            : true;
-    // The client that has closed the port must still be able to save that change.
-    if (!needs_tls || s->state().last_command == "config|set") continue;
-    s->Close(/*after_replies=*/!s->is_link() && s->block == nullptr && !s->st.blocked);
-  }
+void LoopImpl::ClosePlainFlows() {
   // A command may be running now, and may hold the locks that closing a flow needs.
   const auto close_flows = [this, tls_port = ":" + std::to_string(config().tls_port)] {
     for (const FlowClient& flow : node_->replication()->Flows(*this)) {

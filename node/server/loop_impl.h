@@ -178,8 +178,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   void EndOfBatch();
   void Tick();
   void CheckDrained();
-  // Closes the unencrypted connections that could no longer be opened, because the plain port has been closed.
-  void ClosePlainConnections();
+  void ClosePlainFlows();
 
   // ---- HomeShards::Observer
   void OnLeadership(bool primary) override {
@@ -190,7 +189,6 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
 
   ReplicationHost* const node_;
   const Services services_;
-  bool tls_only_ = false;  // at the last OnConfig
   EventLoop loop_;
   MessageOutbox outbox_;
   ShardLocks locks_;

@@ -113,6 +113,7 @@ void ConfigSetCommand(Call& call) {
   if (shared_password && switches_aof) {
     return call.reply->Error(std::string(SetFailed("appendonly", "change it separately from requirepass").message()));
   }
+  call.session->state().closed_plain_port = config->port != 0 && changed->port == 0;
   const ReplicaLockoutCheck lockout(call.node);
   const ChangeNote note = NoteSettings(call, ChangeScope::kNode, call.argv.subspan(2));
   bus::Bus* const bus = ChangesTopology(pairs) ? call.node->bus() : nullptr;
