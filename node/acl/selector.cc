@@ -4,6 +4,7 @@
 
 #include "node/api/command_words.h"
 #include "node/api/database_arguments.h"
+#include "node/api/sort_arguments.h"
 #include "node/config/text.h"
 #include "node/util/glob.h"
 #include "node/util/words.h"
@@ -187,13 +188,10 @@ Denial Selector::CheckKeys(const CommandSpec& spec, Args argv) const {
 
 Denial Selector::CheckSortPatterns(Args argv) const {
   if (ReadsAllNames()) return {};
-  for (uint32_t i = 2; i + 1 < argv.size(); ++i) {
-    const bool by = IsWord(argv[i], "by");
-    if (IsWord(argv[i], "get") || (by && argv[i + 1].find('*') != std::string_view::npos))
-      return {Reason::kSortPattern, i + 1};
-    if (by || IsWord(argv[i], "store")) ++i;
-  }
-  return {};
+  const SortArguments found = FindSortArguments(argv);
+  const auto [earlier, later] = std::minmax(found.first_get, found.first_key_pattern);
+  const uint32_t denied = earlier != 0 ? earlier : later;
+  return denied == 0 ? Denial{} : Denial{Reason::kSortPattern, denied};
 }
 
 bool Selector::AllowsChannel(std::string_view channel, bool is_pattern) const {

@@ -7,25 +7,11 @@
 
 #include "node/api/command.h"
 #include "node/api/migrate_words.h"
+#include "node/api/sort_arguments.h"
 #include "node/util/words.h"
 
 namespace skein::node {
 namespace {
-
-// The destination of SORT, or 0. The last STORE counts, and a pattern or a destination may itself be the word STORE.
-int64_t SortDestination(Args argv) {
-  size_t destination = 0;
-  for (size_t i = 2; i + 1 < argv.size(); ++i) {
-    if (IsWord(argv[i], "store")) {
-      destination = ++i;
-    } else if (IsWord(argv[i], "by") || IsWord(argv[i], "get")) {
-      ++i;
-    } else if (IsWord(argv[i], "limit")) {
-      i += 2;
-    }
-  }
-  return static_cast<int64_t>(destination);
-}
 
 // The argument of the last STORE or STOREDIST of GEORADIUS, whichever the specification names, or 0. A destination may
 // itself be one of these words.
@@ -50,7 +36,7 @@ int64_t FirstStream(Args argv) {
 // forward, a negative one backward from the end, as the specification says of "startfrom".
 int64_t BeginSearch(const KeySpec& spec, Args argv) {
   if (spec.keyword == nullptr) return spec.index;
-  if (spec.unknown) return SortDestination(argv);  // no other command has such a specification
+  if (spec.unknown) return FindSortArguments(argv).destination;  // no other command has such a specification
   if (std::string_view(spec.keyword) == "STREAMS") return FirstStream(argv);
   if (std::string_view(spec.keyword).starts_with("STORE")) return GeoradiusDestination(spec, argv);
   const int64_t argc = static_cast<int64_t>(argv.size());

@@ -8,9 +8,9 @@
 #include "node/api/confine.h"
 #include "node/api/database_arguments.h"
 #include "node/api/refusals.h"
+#include "node/api/sort_arguments.h"
 #include "node/shards/admission.h"
 #include "node/util/numbers.h"
-#include "node/util/words.h"
 #include "storage/log/record_log.h"
 #include "storage/save/saver.h"
 
@@ -28,15 +28,6 @@ void TrackReads(const Call& call, ShardHost& host) {
   if ((call.spec->flags & kFlagReadonly) == 0 || RunsScript(*call.spec)) return;
   ForEachKey(*call.spec, call.argv,
              [&](uint32_t key, uint32_t) { host.TrackKey(call.argv[key], call.caller.client_id); });
-}
-
-bool SortNamesKeysByPattern(Args argv) {
-  for (size_t i = 2; i + 1 < argv.size(); ++i) {
-    const bool takes_pattern = IsWord(argv[i], "by") || IsWord(argv[i], "get");
-    if (takes_pattern && argv[i + 1].find('*') != std::string_view::npos) return true;
-    if (takes_pattern || IsWord(argv[i], "store")) ++i;
-  }
-  return false;
 }
 
 // Makes the open records of these storage shards survive a crash or failover together.
@@ -59,7 +50,7 @@ uint32_t DatabaseAfter(const QueuedCall& call, uint32_t db, const Config& config
 
 bool UsesUndeclaredKeys(const QueuedCall& call, uint32_t db, const Config& config) {
   if (call.spec->keys.empty()) return false;
-  if (std::string_view(call.spec->name).starts_with("sort")) return SortNamesKeysByPattern(call.argv);
+  if (std::string_view(call.spec->name).starts_with("sort")) return FindSortArguments(call.argv).first_key_pattern != 0;
   return std::ranges::any_of(DatabaseArguments(call.spec->name, call.argv), [&](uint32_t i) {
     int64_t named = 0;
     return ParseInt64(call.argv[i], &named) && named != db && named >= 0 && named < int64_t{UsableDatabases(config)};
