@@ -52,7 +52,7 @@ def test_commands_messages_events_and_records_reach_the_other_release(nodes: lis
         subscriber.call("SUBSCRIBE", "news")
         ours.call("PUBLISH", "news", "text")
         assert subscriber.reply()[2] == b"text"
-    assert "cluster_stats_messages_publishrequest_received" in theirs.cluster_info()
+    await_that(lambda: "cluster_stats_messages_publishrequest_received" in theirs.cluster_info())
 
     ours.call("CONFIG", "SET", "timeout", 123)
     await_that(lambda: "timeout to 123" in str(theirs.call("CLUSTER", "TIMELINE")), lambda: admin("events", at(ours)))
