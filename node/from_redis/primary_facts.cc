@@ -85,12 +85,11 @@ absl::StatusOr<std::optional<PrimaryFacts>> TakeFacts(std::string_view* in) {
 }
 
 bool MayHaveLostWrites(const PrimaryFacts& primary, const CopyFacts& copy) {
-  const auto shares = [&](const RedisPosition& other) {
-    return !other.replid.empty() && other.replid == copy.position.replid;
-  };
   // A server that has the same history as the copy has all of it, or is a replica that is about to.
-  if (shares(primary.position)) return false;
-  const bool related = shares(primary.previous);
+  // So does one that has since been given a new copy by the same Skein process.
+  const std::string_view source = std::string_view(copy.position.replid).substr(0, kSourceDigits);
+  if (!source.empty() && primary.position.replid.starts_with(source)) return false;
+  const bool related = !source.empty() && primary.previous.replid == copy.position.replid;
   if (related && copy.exact && primary.previous.offset >= copy.position.offset) return false;
   // Neither new keys nor new settings make up for a loss.
   if (copy.refusing || (copy.promoted && !copy.failed_over)) return true;

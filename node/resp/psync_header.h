@@ -2,6 +2,7 @@
 #ifndef SKEIN_NODE_RESP_PSYNC_HEADER_H_
 #define SKEIN_NODE_RESP_PSYNC_HEADER_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -15,6 +16,10 @@ struct RedisPosition {
   std::string replid;  // empty: there has been no synchronization
   int64_t offset = 0;  // of the last byte that has been applied
 };
+
+// The replication IDs that Skein gives its Redis replicas begin with the same digits as long as its data only moves
+// forward. The other digits are random.
+inline constexpr size_t kSourceDigits = 24;
 
 // Asks for the stream after `position`, or for a full synchronization if that has no ID.
 std::vector<std::string> PsyncCommand(const RedisPosition& position);

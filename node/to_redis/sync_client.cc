@@ -16,6 +16,7 @@
 #include "node/api/refusals.h"
 #include "node/change_feed/currency.h"
 #include "node/replication/send/commit_wait.h"
+#include "node/resp/psync_header.h"
 #include "node/util/numbers.h"
 #include "node/util/words.h"
 #include "storage/base/thread.h"
@@ -33,9 +34,10 @@ constexpr uint32_t kUsualDatabases = 16;
 constexpr size_t kMaxAcknowledgementBytes = 1024;
 
 // Each replica gets its own order of the storage shards' records, so two must never resume from each other.
-std::string NewReplicationId() {
+std::string NewReplicationId(std::string_view run_id, uint64_t replacements) {
   std::random_device random;
-  return fmt::format("{:08x}{:08x}{:08x}{:08x}{:08x}", random(), random(), random(), random(), random());
+  return fmt::format("{}{:08x}{:08x}{:08x}", run_id.substr(0, kSourceDigits - 8), static_cast<uint32_t>(replacements),
+                     random(), random());
 }
 
 }  // namespace
@@ -200,7 +202,8 @@ absl::Status SyncClient::AwaitCommit(absl::FunctionRef<absl::Status()> keep_wait
 
 absl::Status SyncClient::SendRdb() {
   stage_ = Stage::kSendingRdb;
-  replication_id_ = request_.dialect.replica ? NewReplicationId() : node_->replication_id();
+  replication_id_ =
+      request_.dialect.replica ? NewReplicationId(node_->replication_id(), replacements_) : node_->replication_id();
   if (request_.dialect.missing_modules.any())
     notes_->NoteMissingModules(replication_id_, request_.dialect.missing_modules);
   std::string head = request_.psync ? fmt::format("+FULLRESYNC {} {}\r\n", replication_id_, rdb_.offset()) : "";

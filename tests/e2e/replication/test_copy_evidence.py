@@ -122,6 +122,26 @@ def test_the_end_of_a_healthy_redis_chain_follows(make_node: Make, event: str) -
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("event", ["disconnection", "restart"])
+def test_the_end_follows_when_redis_copies_the_same_skein_node_again(make_node: Make, event: str) -> None:
+    top = make_node(**SNAPSHOTS).start()
+    middle = redis_below(make_node, top)
+    last = below(make_node, middle)
+    write(top)
+    await_following(last, middle, KEYS)
+    if event == "restart":
+        middle.kill()
+        middle.start()
+    else:
+        assert middle.call("CLIENT", "KILL", "TYPE", "master") == 1
+    write(top, 5, "later")
+    await_following(last, middle, KEYS + 5)
+    wipe(top)
+    top.start()
+    await_refusal(last, KEYS + 5)
+
+
+@pytest.mark.slow
 @each_redis
 @pytest.mark.parametrize("restarted", [False, True])
 def test_without_info_an_expired_backlog_is_no_loss(make_node: Make, kind: str, restarted: bool) -> None:
