@@ -235,7 +235,7 @@ bool PsyncLink::Vet() {
   const storage::Log* const log = host().log();
   if (facts_.run_id.empty()) facts_.position = announced_;
   const bool paused_long = loop().now_mono_ms() - stream_ms_ >= int64_t{loop().config().repl_backlog_ttl} * 1000;
-  const CopyFacts copy{
+  CopyFacts copy{
       .position = {own.redis.replid, own.redis.offset},
       .exact = !own.redis.replid.empty() &&
                (log == nullptr ? !own.from_file : PositionOfData({log->end(), log->history()}).end <= own.redis.lsn),
@@ -256,8 +256,13 @@ bool PsyncLink::Vet() {
   Replacement relation = Replacement::kUnrelated;
   if (!announced_.replid.empty() && announced_.replid == position_.replid) {
     relation = Replacement::kSameData;
-  } else if (own.known() && !own.waived && !unchanged && !host().loading() && MayHaveLostWrites(facts_, copy)) {
-    relation = Replacement::kLastCopy;
+  } else if (own.known() && !own.waived && !unchanged && !host().loading()) {
+    if (MayHaveLostWrites(facts_, copy)) {
+      relation = Replacement::kLastCopy;
+    } else if (copy.from_cache && !announced_.replid.empty()) {
+      copy.from_cache = StaysCache(own.source, {facts_.transient}, /*own_transient=*/false);
+      if (MayHaveLostWrites(facts_, copy)) origins.NoteGuess();
+    }
   }
   const DiscardVerdict verdict = JudgeFullSync({relation, origins.has_keys(), /*shard_has_slots=*/true});
   origins.SetRefusing(0, !verdict.allowed());

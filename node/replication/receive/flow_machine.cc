@@ -101,6 +101,7 @@ void FlowMachine::Disconnect(Step& step) {
   step.Emit(Close{phase_ == Phase::kRedis});
   stream_.reset();
   offered_end_.reset();
+  just_inquired_ = false;
   phase_ = Phase::kPause;
 }
 
@@ -246,7 +247,7 @@ void FlowMachine::On(const Opened& event, Step& step) {
 // ---- Whether the primary's data may replace this storage shard's
 
 bool FlowMachine::MayReplace(const Answered& answer, Step& step) {
-  if (vetted_run_id_ == answer.run_id) return true;
+  if (vetted_run_id_ == answer.run_id && (!answer.guessed || just_inquired_)) return true;
   if (answer.relation) return Vet(*answer.relation, answer, step);
   inquiry_shards_ = answer.kind == LogsyncAnswerKind::kShape ? answer.shape.shards : step.view->shard_count();
   Redial(step);
@@ -262,6 +263,7 @@ void FlowMachine::OnInquiryAnswered(const Answered& answer, Step& step) {
   if (!Vet(answer.relation.value_or(Replacement::kLastCopy), answer, step)) return;
   inquiry_shards_ = 0;
   Redial(step);
+  just_inquired_ = true;
 }
 
 bool FlowMachine::Vet(Replacement relation, const Answered& answer, Step& step) {

@@ -93,7 +93,8 @@ class FlowMachine {
   int64_t tick_ms_ = 0;                 // when the last tick began
   std::optional<Lsn> offered_end_;      // the end of the log, as sent in this attempt's request
   bool needs_snapshot_ = false;
-  std::string vetted_run_id_;  // the primary process that may replace the data
+  std::string vetted_run_id_;   // the primary process that may replace the data
+  bool just_inquired_ = false;  // This attempt directly follows an inquiry that has vetted the primary.
   // The primary's storage shard count while the flow only asks for the primary's history; otherwise 0.
   uint32_t inquiry_shards_ = 0;
   TruncationFacts cut_;  // of the last truncation

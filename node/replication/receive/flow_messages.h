@@ -135,6 +135,8 @@ struct Answered {
   bool has_keys = false, shard_has_slots = false;
   // No election vouches for this primary, so kParted may mean that it has lost records in a restart.
   bool vets_divergence = false;
+  // The primary may have lost data without a restart, so an earlier verdict on its process no longer holds.
+  bool guessed = false;
 };
 struct Opened {
   bool full_sync;

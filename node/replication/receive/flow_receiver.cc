@@ -53,13 +53,18 @@ Replacement JudgeByAnswer(const FlowContext& context, const DataOrigin& origin, 
   const bool incomparable = position.history.empty() || origin.run_id.starts_with(kRedisRunIdPrefix);
   const bool succeeded =
       origin.failed_over && !origin.kept() && incomparable && std::ranges::any_of(answer.history, IsPromotion);
-  return expendable || succeeded ? Replacement::kUnrelated : Replacement::kLastCopy;
+  if (succeeded) return Replacement::kUnrelated;
+  if (!expendable) return Replacement::kLastCopy;
+  if (transient && !StaysCache(origin.source, SourceOfAnswer(answer), /*own_transient=*/false))
+    context.loop->copy().origins().NoteGuess();
+  return Replacement::kUnrelated;
 }
 
 flow::Answered EventOfAnswer(const FlowContext& context, const LogsyncAnswer& answer) {
   const DataOrigin origin = OriginOfFlow(context);
   const Upstream& peer = context.link->upstream;
-  std::optional<Replacement> relation = JudgeByIdentity(origin, peer, answer.primary_id);
+  std::optional<Replacement> relation =
+      JudgeByIdentity(origin, peer, answer.guessed ? std::string() : answer.primary_id);
   if (!relation && answer.kind == LogsyncAnswer::Kind::kKnows) relation = JudgeByAnswer(context, origin, answer);
   OriginBoard& origins = context.loop->copy().origins();
   origins.NoteOffer(SourceOfAnswer(answer));
@@ -71,7 +76,8 @@ flow::Answered EventOfAnswer(const FlowContext& context, const LogsyncAnswer& an
           .relation = relation,
           .has_keys = origins.has_keys(),
           .shard_has_slots = origins.shard_has_slots(),
-          .vets_divergence = !relation && peer.id.empty()};
+          .vets_divergence = !relation && peer.id.empty(),
+          .guessed = answer.guessed};
 }
 
 }  // namespace

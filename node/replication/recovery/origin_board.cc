@@ -33,6 +33,14 @@ void OriginBoard::NoteRedisMark(RedisMark mark) {
   entries_.front().origin.redis = std::move(mark);
 }
 
+void OriginBoard::NoteGuess() {
+  has_guessed_.store(true);
+  // The new data must not be offered under the ID of the old.
+  const storage::MutexLock lock(&mutex_);
+  offer_.redis_id.clear();
+  entries_.front().origin.source.redis_id.clear();
+}
+
 void OriginBoard::SetSource(std::optional<std::string> source) {
   const storage::MutexLock lock(&mutex_);
   source_ = std::move(source);

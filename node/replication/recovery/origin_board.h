@@ -26,6 +26,10 @@ class OriginBoard {
   // What a standalone node's primary has last said about the source of its data. It applies from the next Set.
   void NoteOffer(ChainSource source);
   void NoteRedisMark(RedisMark mark);
+  // This standalone node is about to give up its copy only because it takes an undeclared source for a cache. For the
+  // rest of the process, its replicas judge its data as they would after a restart.
+  void NoteGuess();
+  bool has_guessed() const { return has_guessed_.load(); }
   // On the storage shard's thread. While it is being replaced, its previous keys still count: its files have them.
   void NoteKeys(const storage::Shard& shard);
   // `snapshot_ms`: when the RDB file was saved from which the primary restarted; 0: there was none.
@@ -80,6 +84,7 @@ class OriginBoard {
   void UpdateLacksCopy() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   std::atomic<bool>* const lacks_copy_;
+  std::atomic<bool> has_guessed_{false};
   mutable storage::Mutex mutex_;
   std::optional<std::string> source_ ABSL_GUARDED_BY(mutex_);
   ChainSource offer_ ABSL_GUARDED_BY(mutex_);

@@ -195,6 +195,7 @@ void FlowSender::Answer(const LogsyncAnswer& answer) {
 std::string FlowSender::Line(const LogsyncAnswer& answer) const {
   LogsyncAnswer spoken = answer;
   spoken.version = std::min(flow_.request.version, kFlowVersion);
+  spoken.guessed = loop_->copy().origins().has_guessed();
   if (loop_->config().cluster_enabled || !loop_->role()->following()) {
     spoken.transient = IsTransient(loop_->config());
   } else if (const DataOrigin origin = loop_->copy().origins().Of(host_->index); !origin.from_file) {

@@ -12,7 +12,7 @@ namespace {
 constexpr size_t kWords = 10;
 constexpr size_t kMaxAddress = 256;
 constexpr std::string_view kTransientSuffix = " transient", kUndeclaredSuffix = " undeclared",
-                           kRedisSourceWord = " redis ";
+                           kRedisSourceWord = " redis ", kGuessedSuffix = " guessed";
 constexpr std::string_view kCommittedWord = " committed ";
 // What a manifest can say.
 constexpr uint64_t kMaxShards = 1024, kMaxDatabases = storage::kWholeDatabase - 1;
@@ -150,6 +150,7 @@ std::string EncodeAnswer(const LogsyncAnswer& a) {
     line += a.transient.has_value() ? kTransientSuffix : kUndeclaredSuffix;
   if (a.version >= kMessagesFlowVersion && IsId(a.redis_id))
     absl::StrAppend(&line, std::string(kRedisSourceWord), a.redis_id);
+  if (a.version >= kMessagesFlowVersion && a.guessed) line += kGuessedSuffix;
   return line;
 }
 
@@ -171,6 +172,8 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
   if (!Number(TakeUntil(&line, ' '), &a.version, UINT32_MAX) || a.version > kFlowVersion) return bad();
   if (a.version < kOldestFlowVersion)
     return absl::FailedPreconditionError(absl::StrCat("it ", bus::kUnsupportedRelease));
+  a.guessed = a.version >= kMessagesFlowVersion && line.ends_with(kGuessedSuffix);
+  if (a.guessed) line.remove_suffix(kGuessedSuffix.size());
   if (const size_t at = line.find(kRedisSourceWord); a.version >= kMessagesFlowVersion && at != line.npos) {
     a.redis_id = line.substr(at + kRedisSourceWord.size());
     if (!IsId(a.redis_id)) return bad();

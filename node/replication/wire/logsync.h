@@ -79,6 +79,7 @@ struct LogsyncAnswer {
   storage::Lsn committed = 0;             // kKnows, from version 9: the commit point of an elected primary; otherwise 0
   std::optional<bool> transient = false;  // from version 9: see ChainSource
   std::string redis_id;                   // likewise
+  bool guessed = false;                   // from version 9: see OriginBoard::NoteGuess
   std::string primary_id;                 // 40 hex digits
 };
 // A line without its end, as a status reply holds it.

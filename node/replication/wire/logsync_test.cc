@@ -118,6 +118,7 @@ TEST(Logsync, AnswersComeBack) {
     a.follows = history.empty() ? "" : std::string(40, 'c');
     a.transient = history.empty() ? std::nullopt : std::optional(true);
     a.redis_id = history.empty() ? "" : std::string(40, 'd');
+    a.guessed = !history.empty();
     const auto back = DecodeAnswer(EncodeAnswer(a));
     ASSERT_TRUE(back.ok());
     EXPECT_EQ(back->kind, a.kind);
@@ -126,6 +127,7 @@ TEST(Logsync, AnswersComeBack) {
     EXPECT_EQ(back->follows, a.follows);
     EXPECT_EQ(back->transient, a.transient);
     EXPECT_EQ(back->redis_id, a.redis_id);
+    EXPECT_EQ(back->guessed, a.guessed);
     EXPECT_EQ(back->primary_id, a.primary_id);
   }
   for (const char* rest :

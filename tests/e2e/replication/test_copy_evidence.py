@@ -288,6 +288,24 @@ def test_a_restarted_middle_node_does_not_guess_for_the_end(make_node: Make, dir
     await_following(last, middle, 0) if directives is TRANSIENT else await_refusal(last)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("middles", [1, 2])
+def test_a_running_middle_node_does_not_guess_for_the_end(make_node: Make, middles: int) -> None:
+    top = redis(make_node, rename_command=("CONFIG", "SETTINGS"))
+    middle = replica_of(make_node, top, TRANSIENT)
+    if middles == 2:
+        middle = below(make_node, middle, KEYS, **TRANSIENT)
+    last, cache = below(make_node, middle, KEYS), below(make_node, middle, KEYS, **TRANSIENT)
+    kept = KEYS
+    for keys in 5, 2:
+        wipe(top)
+        write(top.start(), keys, "new")
+        await_following(cache, middle, keys)
+        discard(last, await_refusal(last, kept))
+        await_following(last, middle, keys)
+        kept = keys
+
+
 @pytest.mark.parametrize("kind", ["skein", "redis"])
 def test_a_restarted_replica_still_follows_a_cache(make_node: Make, kind: str) -> None:
     cache = redis(make_node, **TRANSIENT) if kind == "redis" else make_node(**TRANSIENT).start()
