@@ -161,7 +161,12 @@ bool ScriptRun::HasAddressSpace(const CommandSpec& spec, Words command, ReplyWri
   size_t bytes = MemoryToWrite(command);
   // All its writes form one log record, whose buffer grows by doubling.
   const size_t record = record_memory_ + ((spec.flags & kFlagWrite) != 0 ? bytes : 0);
-  if (std::bit_width(record) != std::bit_width(record_memory_)) bytes = record + record_memory_;
+  if (storage::IsAddressSpaceLimited()) {
+    if (std::bit_width(record) != std::bit_width(record_memory_)) bytes = record + record_memory_;
+  } else if (record / storage::kLargeAllocation != record_memory_ / storage::kLargeAllocation) {
+    // A container counts only resident pages. The earlier writes are among them, and need room for one more copy.
+    bytes += record_memory_ / storage::kCopiesOfWrite;
+  }
   if (!((spec.flags & kFlagDenyOom) != 0 ? storage::CanAllocate(bytes) : FitsAddressSpace(bytes))) {
     return Refuse(reply, AllocationError(bytes));
   }

@@ -112,6 +112,12 @@ def test_a_single_command_cannot_exceed_the_limit(make_node: MakeNode) -> None:
     assert peak - reclaimable < 256 * MIB
 
 
+def test_a_script_whose_writes_fit_is_not_stopped(make_node: MakeNode) -> None:
+    node = contained(make_node, 256)
+    node.call("EVAL", "for i = 1, 500 do redis.call('SET', i, ARGV[1]) end", 0, os.urandom(100_000))
+    assert node.call("DBSIZE") == 500
+
+
 def test_files_on_a_tmpfs_count_against_the_limit(make_node: MakeNode) -> None:
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         assert maxmemory(contained(make_node, 1024, dir=folder, save="3600 1")) == 192 * MIB
