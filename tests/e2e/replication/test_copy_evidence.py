@@ -122,6 +122,26 @@ def test_the_end_of_a_healthy_redis_chain_follows(make_node: Make, event: str) -
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("event", ["disconnection", "restart"])
+def test_the_end_follows_when_redis_copies_the_same_skein_node_again(make_node: Make, event: str) -> None:
+    top = make_node(**SNAPSHOTS).start()
+    middle = redis_below(make_node, top)
+    last = below(make_node, middle)
+    write(top)
+    await_following(last, middle, KEYS)
+    if event == "restart":
+        middle.kill()
+        middle.start()
+    else:
+        assert middle.call("CLIENT", "KILL", "TYPE", "master") == 1
+    write(top, 5, "later")
+    await_following(last, middle, KEYS + 5)
+    wipe(top)
+    top.start()
+    await_refusal(last, KEYS + 5)
+
+
+@pytest.mark.slow
 @each_redis
 @pytest.mark.parametrize("restarted", [False, True])
 def test_without_info_an_expired_backlog_is_no_loss(make_node: Make, kind: str, restarted: bool) -> None:
@@ -266,6 +286,24 @@ def test_a_restarted_middle_node_does_not_guess_for_the_end(make_node: Make, dir
     top.start()
     await_following(middle.start(), top, 0)
     await_following(last, middle, 0) if directives is TRANSIENT else await_refusal(last)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("middles", [1, 2])
+def test_a_running_middle_node_does_not_guess_for_the_end(make_node: Make, middles: int) -> None:
+    top = redis(make_node, rename_command=("CONFIG", "SETTINGS"))
+    middle = replica_of(make_node, top, TRANSIENT)
+    if middles == 2:
+        middle = below(make_node, middle, KEYS, **TRANSIENT)
+    last, cache = below(make_node, middle, KEYS), below(make_node, middle, KEYS, **TRANSIENT)
+    kept = KEYS
+    for keys in 5, 2:
+        wipe(top)
+        write(top.start(), keys, "new")
+        await_following(cache, middle, keys)
+        discard(last, await_refusal(last, kept))
+        await_following(last, middle, keys)
+        kept = keys
 
 
 @pytest.mark.parametrize("kind", ["skein", "redis"])
