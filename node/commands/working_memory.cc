@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/container/flat_hash_set.h"
 #include "storage/algebra/sort.h"
 
 namespace skein::node {
@@ -13,7 +14,9 @@ bool CheckCombinationMemory(Call& call, storage::SetOperation operation, std::sp
     return source == nullptr ? 0 : MemoryToWrite(stores ? source->memory_usage() : 0, storage::CountSortItems(*source));
   };
   size_t bytes = memory_of(sources.front());
+  absl::flat_hash_set<const storage::Entry*> seen = {sources.front()};
   for (const storage::Entry* const source : sources.subspan(1)) {
+    if (!seen.insert(source).second) continue;
     if (operation == storage::SetOperation::kUnion) bytes += memory_of(source);
     if (operation == storage::SetOperation::kIntersection) bytes = std::min(bytes, memory_of(source));
   }

@@ -252,7 +252,7 @@ void Executor::OpenUnit(const ShardWork& work, std::span<ShardHost* const> hosts
   unit_.by_slot = by_slot;
   unit_.now_ms = now_ms;
   unit_.admits_writes = (work.judged_as->flags & kFlagWrite) != 0;
-  unit_.written = unit_.write_refused = false;
+  unit_.written = unit_.write_refused = unit_.lacks_memory = false;
   unit_.may_write = work.may_write();
   unit_.beyond_slot = unit_.uses_libraries = false;
   CountLocked(1);
@@ -336,9 +336,12 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   const Buffer& out = *call.reply->buffer();
   const size_t start = out.size();
   meter_->Show(spec, call.caller, call.argv);
-  unit_.written = unit_.written || (spec.flags & kFlagWrite) != 0;
+  const bool writes = (spec.flags & kFlagWrite) != 0;
+  unit_.written = unit_.written || writes;
   const uint64_t began = ReadCycles();
-  if (spec.scope == Scope::kAllShards) {
+  if (writes && unit_.lacks_memory) [[unlikely]] {
+    call.reply->Error("OOM an earlier write of this transaction lacked memory, so this one has not run");
+  } else if (spec.scope == Scope::kAllShards) {
     RunOnAllShards(call);
   } else if (sharded_ && call.shard != nullptr) {
     RunConfined(call, RoutedSlot(call));
@@ -348,7 +351,11 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   }
   if (call.caller.tracks && call.shard != nullptr) [[unlikely]]
     TrackReads(call, locks_->shards().at(call.shard->index()));
-  meter_->CountInside(call, info, loop_->NoteCycles() - began, out.view().substr(std::min(start, out.size())));
+  const std::string_view reply = out.view().substr(std::min(start, out.size()));
+  // A script sees the error and decides for itself. The later writes of a transaction may rely on this one.
+  if (writes && !call.caller.scripted && reply.starts_with("-OOM ")) [[unlikely]]
+    unit_.lacks_memory = true;
+  meter_->CountInside(call, info, loop_->NoteCycles() - began, reply);
 }
 
 void Executor::ForEachShard(absl::FunctionRef<void(storage::Shard&, const SlotStats*)> fn) {

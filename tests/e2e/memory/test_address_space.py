@@ -77,6 +77,18 @@ def test_a_transaction_is_refused_as_a_whole(alone: Make) -> None:
     assert node.call("DBSIZE") == 0
 
 
+def test_a_transaction_writes_nothing_after_a_write_that_lacked_memory(alone: Make) -> None:
+    node = alone()
+    node.call("SADD", "source", *(bytes([number]) * MIB for number in range(SIZE // MIB)))
+    restart(node)
+    with limited(node, SIZE):
+        copy, deletion, size = last_reply(node, ["MULTI"], ["SUNIONSTORE", "copy", "source"], ["DEL", "source"],
+                                          ["SCARD", "source"], ["EXEC"])
+        assert_refused(copy)
+        assert "an earlier write of this transaction" in str(deletion) and size == SIZE // MIB
+        assert last_reply(node, ["MULTI"], ["DEL", "source"], ["EXEC"]) == [1]
+
+
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
 def test_a_script_that_keeps_writing(alone: Make, appendonly: str) -> None:
     node = alone(appendonly=appendonly)
