@@ -22,15 +22,14 @@ namespace {
 constexpr size_t kMaxDifferences = 1000;
 // The scan pauses while the keys that wait for another look take this much memory.
 constexpr size_t kMaxSuspectBytes = size_t{4} << 20, kBytesPerSuspect = 200;
-
-size_t FingerprintOf(const KeyValue& value) {
-  return std::hash<std::string_view>()(value.payload.view()) + static_cast<size_t>(value.expire_at);
-}
+// All suspects together remember so many values of the source.
+constexpr size_t kMaxSightings = size_t{1} << 18;
 
 // A key that differs may just have been written, so it is a *suspect* until one of these happens:
-//   * Both sides are equal.
+//   * The target has a value that the source has had within the settling time. It is then equal.
 //   * The source has not changed it for the settling time. It then differs.
-//   * The source has kept changing it for three times as long. It differs if the target has never changed it.
+//   * The source has kept changing it for three times as long. It differs if the target has never changed it, and is
+//     *unverified* otherwise.
 class Comparison {
  public:
   Comparison(Primaries* source, Primaries* target, Clock::duration settle, Output* output)
@@ -52,24 +51,32 @@ class Comparison {
   }
 
   absl::Status Report() const {
-    output_.Say(fmt::format("{} equal, {} different{}.", Count(equal_, "key"), different_,
+    output_.Say(fmt::format("{} equal, {} different{}{}.", Count(equal_, "key"), different_,
+                            unverified_ != 0 ? fmt::format(", {} unverified", unverified_) : "",
                             has_stopped() ? "; the comparison has stopped there" : ""));
-    if (changing_ != 0) {
-      output_.Warn(fmt::format("warning: {} kept changing on both sides, and could not be compared, such as {}.",
-                               Count(changing_, "key"), changing_example_));
+    if (unverified_ != 0) {
+      output_.Warn(
+          fmt::format("{} kept changing on both sides without a match, such as {}. Compare again with a longer "
+                      "--settle, or pause the writes.",
+                      Count(unverified_, "key"), unverified_example_));
     }
     output_.Result(Json::Object()
                        .Set("equal", equal_)
                        .Set("different", different_)
-                       .Set("changing", changing_)
+                       .Set("unverified", unverified_)
                        .Set("complete", !has_stopped())
                        .Set("differences", differences_));
-    return different_ == 0 ? absl::OkStatus() : AlreadyReported();
+    return different_ == 0 && unverified_ == 0 ? absl::OkStatus() : AlreadyReported();
   }
 
  private:
+  struct Sighting {
+    uint64_t fingerprint;
+    Clock::time_point last_seen;
+  };
   struct Suspect {
-    size_t original, copy;  // the fingerprints of the source's last value, and of the target's first one
+    std::vector<Sighting> originals;  // the source's recent values, of which the last one is the newest
+    uint64_t copy;                    // the fingerprint of the target's first value
     Clock::time_point since, unchanged_since;
     bool copy_has_changed = false;
   };
@@ -129,8 +136,13 @@ class Comparison {
     std::vector<Key> keys;
     keys.reserve(suspects_.size());
     for (const auto& [key, suspect] : suspects_) keys.push_back(key);
+    const Clock::time_point began = Clock::now();
     RETURN_IF_ERROR(Compare(&keys));
-    next_review_ = Clock::now() + std::chrono::milliseconds(200);
+    // A key that keeps changing matches only if both sides are read at the same value, so it is read more often.
+    Clock::duration pause = std::chrono::milliseconds(200);
+    if (std::ranges::any_of(suspects_, [](const auto& entry) { return entry.second.copy_has_changed; }))
+      pause = std::min(pause, Clock::now() - began);
+    next_review_ = Clock::now() + pause;
     return absl::OkStatus();
   }
 
@@ -153,15 +165,13 @@ class Comparison {
   }
 
   void Judge(const Key& key, const KeyValue& original, const KeyValue& copy, Clock::time_point now) {
-    if (SameValue(original, copy, storage::WallClock())) {
-      equal_ += original.exists() ? 1 : 0;
-      return Dismiss(key);
-    }
-    const size_t ours = FingerprintOf(original), theirs = FingerprintOf(copy);
-    const auto [entry, is_new] = suspects_.try_emplace(key, Suspect{ours, theirs, now, now});
+    if (SameValue(original, copy, storage::WallClock())) return NoteEqual(key, original);
+    const uint64_t ours = FingerprintOf(original), theirs = FingerprintOf(copy);
+    const auto [entry, is_new] = suspects_.try_emplace(key, Suspect{{}, theirs, now, now});
     Suspect& suspect = entry->second;
     if (is_new) suspect_bytes_ += kBytesPerSuspect + key.name.size();
-    if (std::exchange(suspect.original, ours) != ours) suspect.unchanged_since = now;
+    NoteOriginal(suspect, ours, now);
+    if (std::ranges::count(suspect.originals, theirs, &Sighting::fingerprint) != 0) return NoteEqual(key, copy);
     suspect.copy_has_changed |= suspect.copy != theirs;
     // The two sides expire a key at slightly different moments, so a difference that is about to expire gets that time.
     constexpr std::chrono::milliseconds kExpiryHorizon(5000);
@@ -172,9 +182,26 @@ class Comparison {
     Dismiss(key);
     if (has_settled || !suspect.copy_has_changed) {
       NoteDifference(key, !copy.exists() ? "missing" : !original.exists() ? "extra" : "different");
-    } else if (changing_++ == 0) {
-      changing_example_ = source_.Describe(key);
+    } else if (unverified_++ == 0) {
+      unverified_example_ = source_.Describe(key);
     }
+  }
+
+  void NoteOriginal(Suspect& suspect, uint64_t fingerprint, Clock::time_point now) const {
+    std::vector<Sighting>& seen = suspect.originals;
+    if (!seen.empty() && seen.back().fingerprint == fingerprint) {
+      seen.pop_back();
+    } else {
+      suspect.unchanged_since = now;
+    }
+    std::erase_if(seen, [&](const Sighting& sighting) { return now - sighting.last_seen > settle_; });
+    if (seen.size() > kMaxSightings / suspects_.size()) seen.erase(seen.begin());
+    seen.push_back({fingerprint, now});
+  }
+
+  void NoteEqual(const Key& key, const KeyValue& value) {
+    equal_ += value.exists() ? 1 : 0;
+    Dismiss(key);
   }
 
   void Dismiss(const Key& key) {
@@ -197,8 +224,8 @@ class Comparison {
   std::unordered_map<Key, Suspect, KeyHash> suspects_;
   size_t suspect_bytes_ = 0;
   Clock::time_point next_review_;
-  uint64_t equal_ = 0, different_ = 0, changing_ = 0;
-  std::string changing_example_;
+  uint64_t equal_ = 0, different_ = 0, unverified_ = 0;
+  std::string unverified_example_;
   Json differences_ = Json::Array();
 };
 

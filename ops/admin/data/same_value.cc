@@ -218,4 +218,10 @@ bool SameValue(const KeyValue& a, const KeyValue& b, UnixMillis horizon) {
   return digest.has_value() && digest == DigestOfValue(b, horizon, counters);
 }
 
+uint64_t FingerprintOf(const KeyValue& value) {
+  if (const auto digest = DigestOfValue(value, /*horizon=*/0, /*stream_counters=*/true)) return digest->first;
+  const std::string_view payload = value.payload.view();
+  return XXH3_64bits_withSeed(payload.data(), payload.size(), static_cast<uint64_t>(value.expire_at));
+}
+
 }  // namespace skein::admin

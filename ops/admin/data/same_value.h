@@ -2,6 +2,8 @@
 #ifndef SKEIN_OPS_ADMIN_DATA_SAME_VALUE_H_
 #define SKEIN_OPS_ADMIN_DATA_SAME_VALUE_H_
 
+#include <cstdint>
+
 #include "ops/admin/data/key_reader.h"
 #include "storage/base/types.h"
 
@@ -12,6 +14,9 @@ namespace skein::admin {
 // deliveries, delivery counts, the read counters of groups, and the state of idempotent producers. If `a` is a stream
 // of Redis 5 or 6, the counters that those lack are ignored too.
 bool SameValue(const KeyValue& a, const KeyValue& b, storage::UnixMillis horizon);
+
+// A hash of the type, contents and expiry times. It ignores encodings, unless the value cannot be decoded.
+uint64_t FingerprintOf(const KeyValue& value);
 
 }  // namespace skein::admin
 

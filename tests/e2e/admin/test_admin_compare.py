@@ -50,7 +50,7 @@ def test_a_standby_is_compared_under_writes(make_node: Factory, start_link: Fact
     writer.start()
     writer.await_more()
     result = admin_json("compare", at(source), at(standby), "--settle", 3)
-    assert result["equal"] + result["changing"] == len(WRITES) + 1
+    assert result["equal"] == len(WRITES) + 1
     link.kill()
     writer.await_more()
     result = admin_json("compare", at(source), at(standby), "--settle", 0.3, code=1)
@@ -67,3 +67,17 @@ def test_a_short_ttl_excuses_a_missing_key_only_if_it_expires(make_node: Factory
         while not concurrent.futures.wait([compared], timeout=0.1).done:
             source.call("PEXPIRE", "renewed", 4000)
     assert [one["key"] for one in compared.result()["differences"]] == ["renewed"]
+
+
+@pytest.mark.parametrize("offset, code", [(0, 0), (10 ** 9, 1)], ids=["lagging", "wrong"])
+def test_a_hot_key_passes_only_with_a_value_of_the_source(make_node: Factory, offset: int, code: int) -> None:
+    """The target is always 20 writes behind, so the two sides are never equal at the same time."""
+    source, target = standalone(make_node), standalone(make_node)
+    source.call("SET", "hot", 20)
+    target.call("SET", "hot", offset)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        compared = pool.submit(admin_json, "compare", at(source), at(target), "--settle", 2, code=code)
+        while not concurrent.futures.wait([compared], timeout=0.005).done:
+            source.call("INCR", "hot")
+            target.call("INCR", "hot")
+    assert [compared.result()[field] for field in ("equal", "different", "unverified")] == [1 - code, 0, code]
