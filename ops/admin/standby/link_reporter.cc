@@ -53,10 +53,14 @@ void LinkReporter::ReportEnd(Site& standby, std::string_view problem) {
 absl::Status LinkReporter::Start(bool displace) {
   ASSIGN_OR_RETURN(const Address arbiter, standby_.FirstPrimary());
   constexpr int64_t kRefused = 0, kShared = 2;
+  // The nodes wait for three seconds after a link has fallen silent, so only one that is still working takes longer.
+  const Clock::time_point deadline = Clock::now() + std::chrono::seconds(5);
   for (const char* turn = displace ? "TAKE" : "ASK";; turn = "ASK") {
     ASSIGN_OR_RETURN(const Reply granted, SendLinkReport(standby_, {arbiter}, turn, -1, "").front());
     if (granted.integer == kRefused) return AnotherLinkRuns(standby_);
     if (granted.integer != kShared) break;
+    if (Clock::now() >= deadline)
+      return absl::UnavailableError("another skein-admin is still sending changes to the standby " + standby_.name());
     RETURN_IF_ERROR(Sleep(std::chrono::milliseconds(20)));
   }
   started_ = true;

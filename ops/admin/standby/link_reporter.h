@@ -20,7 +20,7 @@ class LinkReporter {
   LinkReporter& operator=(const LinkReporter&) = delete;
 
   // Unavailable if another link is running, unless `displace` makes that one leave. This then waits until it
-  // has sent its last steps, or has fallen silent.
+  // has sent its last steps, or has fallen silent, and is Unavailable if neither happens within a few seconds.
   absl::Status Start(bool displace);
   // The standby has all writes from before `complete`, which is empty while some slots are not followed.
   void Update(std::optional<Clock::time_point> complete, std::string problem);

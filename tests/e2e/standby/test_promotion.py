@@ -5,6 +5,7 @@ import contextlib
 import os
 import pathlib
 import threading
+import time
 
 import pytest
 
@@ -96,3 +97,18 @@ def test_a_node_with_an_outdated_role_refuses_the_link(make_node: Factory, start
     start_link(source, standby, until="has been promoted").kill()
     admin("promote", at(standby), "--accept-data-loss", "--accept-incomplete-slots")
     assert standby.call("GET", KEY) == b"new"
+
+
+def test_a_promotion_gives_up_on_a_link_that_never_finishes(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node)
+    start_link(source, standby).stop()
+    generation = resp.fields(standby.call("STANDBY", "STATUS"))["generation"]
+    standby.call("STANDBY", "REPORT", generation, "other", "TAKE", -1, "")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        said = pool.submit(admin, "promote", at(standby), "--accept-data-loss", "--retry-for", 1, code=1)
+        deadline = time.monotonic() + 25
+        while not concurrent.futures.wait([said], timeout=0.1).done and time.monotonic() < deadline:
+            standby.call("STANDBY", "REPORT", generation, "other", "LINGER", -1, "")
+    assert "still sending changes" in said.result() and role(standby) == "standby"
+    standby.call("STANDBY", "REPORT", generation, "other", "LEAVE", -1, "")
+    admin("promote", at(standby), "--accept-data-loss")
