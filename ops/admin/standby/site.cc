@@ -177,7 +177,8 @@ absl::Status CheckCanFollow(const Site& source, const Site& standby, Direction d
   if (is_lower("record_level")) return refuse("it runs an older release");
   if (direction == Direction::kForward && (is_lower("databases") || is_lower("usable_databases")))
     return refuse("its databases or cluster-databases is lower");
-  // The standby keeps its positions in the AOF, and becomes the source in a switchover.
+  // The standby keeps its positions in the AOF, and becomes the source in a switchover. It is upgraded first, so the
+  // source may still keep its history only for aof-retention-seconds.
   for (const Site* const site : {&source, &standby}) {
     for (const SiteSurvey::Answer& node : site->survey().answers) {
       if (node.Number("keeps_history") != 0 || node.Number("retention_seconds") != 0) continue;
