@@ -102,15 +102,24 @@ def cut_regions(stage: Stage) -> str:
 
 
 def cut_off_given_node(stage: Stage) -> str:
-    """The link still reaches the node, and must follow its successor."""
+    """The link and a backup that is given only this node still reach it, and must read its successor."""
     regions, fleet = stage.regions, stage.regions.source
     node = fleet.nodes[0]
     fleet.promote(node)
     fleet.await_well()
     regions.replace_link()
-    replicas = fleet.roles()[node]
-    regions.network.isolate(node, fleet.others(node))
-    heir = fleet.await_promotion(replicas)
+    replicas, slots = fleet.roles()[node], node.slots()
+    keys = (secrets.token_hex(8) for _ in itertools.count())
+    key = next(key for key in keys if slot_of(key) in slots)
+    # Writes that the node cannot commit would keep a tool from reading it for another reason.
+    with stage.load.paused():
+        regions.network.isolate(node, fleet.others(node))
+        heir = fleet.await_promotion(replicas)
+        await_true(lambda: heir.accepts("SET", key, 1), fleet.patience, "%s accepts no writes" % heir, 0.1)
+        regions.admin("backup", "%s:%d" % node.address, regions.folder / key).finish()
+    if not any(key.encode() in file.read_bytes() for file in (regions.folder / key).glob("*.rdb")):
+        stage.findings.append(Finding("stale backup", key, "it lacks a write that %s had acknowledged" % heir))
+    heir.call("DEL", key)
     stage.load.await_progress()
     regions.network.heal()
     return "%s was cut off and replaced by %s" % (node, heir)
