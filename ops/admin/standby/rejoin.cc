@@ -143,7 +143,8 @@ absl::Status RunRejoin(const Arguments& arguments, Output& output) {
     };
     return pair.Attempt(rejoining, output, [&](const role::Task& task) -> role::Done {
       if (task.job == role::Job::kCreateFile) return {file.Create()};
-      if (task.job == role::Job::kSaveUnsent) return {fill(ResumePoint::Parse(pair.source_note()))};
+      if (task.job == role::Job::kSaveUnsent)
+        return {fill(ResumePoint::Parse(role::PromotionNote::Parse(pair.source_note()).point))};
       if (task.job == role::Job::kSaveAll) return {fill(std::nullopt)};
       return SitePair::NoJob(task);
     });

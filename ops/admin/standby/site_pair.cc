@@ -34,7 +34,7 @@ absl::Status SitePair::Operand::Update() {
   view = role::SiteView{site->name(), site->role()};
   if (view->role.serial == 0) return absl::OkStatus();  // A note is stored only with a role.
   ASSIGN_OR_RETURN(view->note, site->ReadNote());
-  view->has_point = ResumePoint::Parse(view->note).has_value();
+  view->has_point = ResumePoint::Parse(role::PromotionNote::Parse(view->note).point).has_value();
   return absl::OkStatus();
 }
 

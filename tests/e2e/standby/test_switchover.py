@@ -176,6 +176,33 @@ def test_an_operator_can_keep_the_former_source(make_node: Factory, start_link: 
     assert writable(east) and writable(west)
 
 
+def test_promoting_a_source_before_the_link_stops_it_says_what_to_do(make_node: Factory, start_link: Factory) -> None:
+    east, west = single_nodes(make_node)
+    start_link(west, east).stop()
+    admin("switchover", at(west), at(east))
+    start_link(east, west).stop()
+    admin("promote", at(west), "--accept-data-loss")
+    assert "run promote again" in admin("promote", at(east), "--accept-data-loss")
+    link = start_link(east, west, until="refuses writes")
+    admin("promote", at(east), "--accept-data-loss")
+    link.await_text("and accept writes")
+    assert writable(east) and writable(west)
+
+
+def test_a_source_that_was_kept_stays_writable_after_a_drill(make_node: Factory, start_link: Factory) -> None:
+    (east, west), (north,) = single_nodes(make_node), site(make_node)
+    link = start_link(east, west)
+    admin("promote", at(west), "--accept-data-loss")
+    link.await_text("refuses writes")
+    admin("promote", at(east), "--accept-data-loss")
+    link.stop()
+    start_link(east, north)
+    admin("switchover", at(east), at(north))
+    admin("switchover", at(north), at(east))
+    start_link(east, west, until="waiting for skein-admin rejoin")
+    assert writable(east) and writable(west)
+
+
 @pytest.mark.parametrize("point", ["fenced", "reversed"])
 def test_a_switchover_that_gives_up_lets_the_source_write(make_node: Factory, start_link: Factory, point: str) -> None:
     source, target = single_nodes(make_node)

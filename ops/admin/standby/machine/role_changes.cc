@@ -96,10 +96,12 @@ absl::Status Attachment::StopFormerSource() {
   using enum Party;
   const bool are_rivals = AreRivals(RoleOf(kSource), RoleOf(kTarget));
   std::string problem;
+  std::optional<Party> successor;
   for (const Party party : {kSource, kTarget}) {
     const SiteView promoted = View(party), former = View(Other(party));
     if (!(are_rivals || former.role.YieldsTo(promoted.role)) || !Replaces(promoted, former)) continue;
-    if (are_rivals) Change(Other(party), former.role.Join(kYieldingRole, promoted.role), kReplacedNote);
+    if (are_rivals) Change(Other(party), former.role.Join(kYieldingRole, promoted.role));
+    successor = party;
     problem = fmt::format("{0} has been promoted, so {1} refuses writes, but may have some that {0} lacks",
                           promoted.name, former.name);
     break;
@@ -109,6 +111,13 @@ absl::Status Attachment::StopFormerSource() {
     problem =
         fmt::format("both {} and {} have been promoted, and accept writes", View(kSource).name, View(kTarget).name);
   for (const Party party : {kSource, kTarget}) Add(Report{party, problem});
+  // This comes last, because the promoted cluster may lack the majority that it needs. Every attempt makes up for it.
+  if (successor) {
+    PromotionNote note = PromotionNote::Parse(View(*successor).note);
+    const int64_t serial = RoleOf(Other(*successor)).serial;
+    if (std::exchange(note.stop_serial, serial) != serial)
+      Change(*successor, RoleOf(*successor).Become(kPrimaryRole), note.Text());
+  }
   return absl::UnavailableError(problem + "; waiting for skein-admin rejoin");
 }
 
@@ -118,13 +127,17 @@ absl::Status Promotion::Plan(const absl::Status& surveyed) {
   const SiteView site = View(kTarget);
   if (site.role.serial == 0) return absl::FailedPreconditionError(site.name + " is not a standby");
   if (site.role.writable()) {
-    point_ = site.note;
+    point_ = PromotionNote::Parse(site.note).point;
+    if (!site.has_point) {
+      Add(
+          Warn{"warning: this cluster already accepts writes, so nothing changes. If a link stops it because its "
+               "standby has been promoted, run promote again then."});
+    }
     return absl::OkStatus();
   }
   if (site.role.name == kYieldingRole) {
     Add(Warn{"warning: this cluster has all its own writes, but none that the other cluster has accepted since."});
-    // The note keeps a link from stopping this cluster again.
-    if (!dry_run()) Change(kTarget, site.role.Become(kPrimaryRole), site.note == kReplacedNote ? site.note : "");
+    if (!dry_run()) Change(kTarget, site.role.Become(kPrimaryRole));
     return absl::OkStatus();
   }
   Add(Task{Job::kReadLag, kTarget});

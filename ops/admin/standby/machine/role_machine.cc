@@ -1,9 +1,15 @@
 #include "ops/admin/standby/machine/role_machine.h"
 
+#include <charconv>
+#include <string_view>
+
+#include "fmt/format.h"
 #include "glog/logging.h"
 
 namespace skein::admin::role {
 namespace {
+
+constexpr std::string_view kStopLabel = "\nstop ";
 
 void ApplyRole(const SetRole& change, std::optional<SiteView>& view) {
   view = SiteView{view->name, change.role, change.note};
@@ -11,11 +17,23 @@ void ApplyRole(const SetRole& change, std::optional<SiteView>& view) {
 
 }  // namespace
 
+PromotionNote PromotionNote::Parse(const std::string& note) {
+  const size_t label = note.rfind(kStopLabel);
+  if (label == std::string::npos) return {note};
+  int64_t serial = 0;
+  const auto parsed = std::from_chars(note.data() + label + kStopLabel.size(), note.data() + note.size(), serial);
+  return {note.substr(0, label), parsed.ec == std::errc() ? std::optional(serial) : std::nullopt};
+}
+
+std::string PromotionNote::Text() const {
+  return stop_serial ? fmt::format("{}{}{}", point, kStopLabel, *stop_serial) : point;
+}
+
 bool Replaces(const SiteView& promoted, const SiteView& former) {
-  const bool was_promoted_later =
-      former.role.name != kYieldingRole && !former.note.empty() && former.role.generation >= promoted.role.generation;
+  const bool was_promoted_later = former.has_point && former.role.generation >= promoted.role.generation;
+  const bool has_resumed = former.role.serial > PromotionNote::Parse(promoted.note).stop_serial.value_or(INT64_MAX);
   return promoted.role.writable() && promoted.role.peer == former.role.cluster && promoted.has_point &&
-         !was_promoted_later;
+         !was_promoted_later && !has_resumed;
 }
 
 Effect RoleMachine::Handle(const Event& event, LinkTime now) {

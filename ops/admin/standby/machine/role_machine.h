@@ -33,6 +33,18 @@ struct SiteView {
   bool has_point = false;  // The note says what the cluster had received when it was promoted.
 };
 
+// The note of a promoted cluster. It lasts as long as the cluster can replace its former source, whereas that source
+// loses its own note with its next role.
+struct PromotionNote {
+  std::string point;  // the text of the resume point
+  // The serial number of the role with which a link has stopped the former source. An operator has chosen any later
+  // role.
+  std::optional<int64_t> stop_serial = std::nullopt;
+
+  static PromotionNote Parse(const std::string& note);
+  std::string Text() const;
+};
+
 // Whether skein-admin promote has made one cluster writable in place of the other, and nothing has undone that since.
 bool Replaces(const SiteView& promoted, const SiteView& former);
 

@@ -9,9 +9,8 @@
 namespace skein::admin {
 
 inline constexpr char kPrimaryRole[] = "primary", kStandbyRole[] = "standby", kYieldingRole[] = "yielding";
-// The notes of a yielding cluster. No switchover promotes the target while the source has the first one. The second one
-// says that a link has stopped a former source.
-inline constexpr char kRevocableNote[] = "revocable", kReplacedNote[] = "replaced";
+// No switchover promotes the target while the yielding source has this note.
+inline constexpr char kRevocableNote[] = "revocable";
 
 struct ClusterRole {
   std::string cluster;  // its own ID

@@ -273,5 +273,32 @@ TEST(RoleChanges, ALinkStopsAReplacedSourceUntilItRejoins) {
   for (uint16_t slot = 0; slot < kShards; ++slot) EXPECT_EQ(east.shards[slot].data, west.shards[slot].data);
 }
 
+TEST(RoleChanges, ALinkStopsAFormerSourceOnlyOnceWhateverItsOtherRoles) {
+  Simulation simulation(0);
+  World& world = simulation.world();
+  Cluster &east = world.cluster(0), &west = world.cluster(1);
+  const auto run_link = [&] {
+    simulation.RunCalmly(Kind::kStandby, 0, [](const Command& own) { return !own.failure().ok(); });
+  };
+  // A switchover to a third cluster and back leaves such a role.
+  const auto drill = [&] {
+    ASSERT_TRUE(world.SetRole(east, east.role().Join(kPrimaryRole, {.cluster = "north", .generation = 5}), "").ok());
+    world.Settle();
+  };
+  simulation.Follow();
+  ASSERT_TRUE(simulation.RunCalmly(Kind::kPromote, 0)->result()->ok());
+  drill();
+  run_link();
+  ASSERT_TRUE(east.role().YieldsTo(west.role()));
+
+  ASSERT_TRUE(simulation.RunCalmly(Kind::kPromote, 1)->result()->ok());
+  run_link();
+  ASSERT_TRUE(east.role().writable());
+  drill();
+  run_link();
+  EXPECT_TRUE(east.role().writable() && west.role().writable());
+  EXPECT_TRUE(absl::IsFailedPrecondition(*simulation.RunCalmly(Kind::kRejoin, 1)->result()));
+}
+
 }  // namespace
 }  // namespace skein::admin::simulated

@@ -167,7 +167,8 @@ absl::Status World::SetRole(Cluster& cluster, const ClusterRole& role, const std
     *accepted = fields(cluster.role()) == fields(role);
     if (*accepted || role.serial != cluster.role().serial + 1) return;
     *accepted = must_check_ = true;
-    cluster.roles.push_back({role.cluster, role, note, /*has_point=*/role.writable() && note == "point"});
+    const bool has_point = role.writable() && role::PromotionNote::Parse(note).point == "point";
+    cluster.roles.push_back({role.cluster, role, note, has_point});
     Shard& asked = cluster.shards[Below(kShards)];
     (Chance(50) ? asked.primary_role : asked.replica_role) = cluster.roles.size() - 1;
     if (role.writable() && cluster.roles.end()[-2].role.name == kStandbyRole &&
