@@ -227,6 +227,12 @@ void QuorumGroup::Obey() {
   }
   if (!promoted) {
     leader_.reset();
+    if (restarts) {
+      parts_.out->Add(Fact{.type = Fact::Type::kFailoverAsked,
+                           .cause = FailoverCause::kLostData,
+                           .reason = restart_restores_ ? "restored its shard from a snapshot"
+                                                       : "started its shard again after every in-sync copy was lost"});
+    }
     Promote(*configuration, /*recovers=*/restarts && !restart_restores_);
   }
   if (!configuration->ended) TakeSlots(*configuration);

@@ -73,7 +73,6 @@ void ShardRestart::Look(const quorum::ConfigurationPtr& newest) {
   }
   parts_.out->Note(EventKind::kQuorum,
                    "every in-sync copy is lost: proposes to start the shard again with the best data that is left");
-  parts_.out->Add(Fact{Fact::Type::kFailoverAsked, FailoverCause::kTakeover});
 }
 
 // No write can be acknowledged while this node does not lead, so the answers of the members stay valid.

@@ -62,6 +62,13 @@ Explanation Explain(FailoverCause cause, const std::string& old) {
 Entry PromotionEntry(const Fact& elected, const Topology& before, const Topology& after, int64_t now_ms) {
   const Entry::Node me = Named(after.me()), old = Named(after, elected.node);
   const bool replaces = old.id() != me.id();
+  if (!elected.reason.empty()) {
+    Entry entry = MakeEntry(Section::kFailovers, "failover", me,
+                            fmt::format("{} {}. Acknowledged writes may be lost.", me.name(), elected.reason));
+    entry.set_warning(true);
+    if (replaces) *entry.mutable_peer() = old;
+    return entry;
+  }
   if (!replaces && before.me().primary && elected.cause != FailoverCause::kTakeover) {
     return MakeEntry(Section::kRoles, "role", me, me.name() + " was elected primary of its shard again.");
   }
@@ -103,8 +110,9 @@ void ShardEvents::OnFact(const Fact& fact, int64_t now_ms) {
     case Fact::Type::kFailoverAsked:
       // A primary that grants this node's request does not know the cause.
       if (!request_.has_value() || (fact.cause != request_->cause && fact.cause != FailoverCause::kHandedOver)) {
-        request_ = Request{fact.cause, now_ms, now_ms};
+        request_ = Request{fact.cause, now_ms, now_ms, ""};
       }
+      request_->restart = fact.reason;
       request_->last_ms = now_ms;
       break;
     case Fact::Type::kElected: {
@@ -116,6 +124,7 @@ void ShardEvents::OnFact(const Fact& fact, int64_t now_ms) {
       const bool gone = fact.cause == FailoverCause::kRefused || fact.cause == FailoverCause::kSilent;
       if (planned && gone && !fact.responsive) break;
       elected_->cause = request->cause;
+      elected_->reason = request->restart;
       // Any other request is the response to a fault, which may have stopped the shard much earlier.
       elected_->since_ms = planned ? request->first_ms : std::min(request->first_ms, fact.since_ms);
       break;

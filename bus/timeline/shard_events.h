@@ -15,6 +15,8 @@ namespace skein::bus::timeline {
 
 class ShardEvents {
  public:
+  // A kFailoverAsked with a `reason` announces that the next election restarts the shard. The reason says what this
+  // node has done, and follows its name.
   void OnFact(const Fact& fact, int64_t now_ms);
   // Appends what has happened between two consecutive topologies.
   void OnTopology(const Topology& before, const Topology& after, int64_t now_ms, std::vector<Entry>* out);
@@ -23,6 +25,7 @@ class ShardEvents {
   struct Request {
     FailoverCause cause;
     int64_t first_ms, last_ms;
+    std::string restart;
   };
 
   void CompareInSync(const Topology& before, const Topology& after, std::vector<Entry>* out);

@@ -287,6 +287,17 @@ TEST(Timeline, OnlyAnUnplannedRequestCountsFromAnEarlierFault) {
   EXPECT_EQ(text(FailoverCause::kRequested), start + "in a manual failover. The failover took 100 ms.");
 }
 
+TEST(Timeline, TheRestartOfAShardIsAWarningEvenIfThePrimaryStays) {
+  TestCluster cluster(2);
+  const Now now = cluster.now(1);
+  cluster.at(1).OnFact({Fact::Type::kFailoverAsked, FailoverCause::kLostData}, now);
+  cluster.at(1).OnFact({Fact::Type::kFailoverAsked, FailoverCause::kLostData, "", 0, "started again"}, now);
+  cluster.at(1).OnFact({Fact::Type::kElected, FailoverCause::kForgotten, TestId(1), now.mono_ms}, now);
+  cluster.Change(1, [](Topology& t) { t.nodes[0].primary = true; });
+  EXPECT_THAT(cluster.Texts(1, {.kinds = {"failover"}}),
+              ElementsAre("kv-1 started again. Acknowledged writes may be lost."));
+}
+
 TEST(Timeline, AResetNodeForgetsItsClusterAndIgnoresTheOldFile) {
   TestCluster cluster(2);
   const proto::TimelineFile file = DecodeFile(EncodeFile("cluster", cluster.at(0).entries().List())).value();

@@ -95,6 +95,22 @@ def test_a_requested_failover_names_its_cause(make_node: Factory, mode: str, ask
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("replicas", [0, 2])
+def test_the_restart_of_a_cache_is_not_told_as_a_command(make_node: Factory, replicas: int) -> None:
+    nodes = quorum.form(make_node, 1, replicas, write_commit="default", appendonly="no")
+    nodes[0].call("SET", "k", 1)
+    for node in nodes:
+        node.freeze()
+    for node in nodes:
+        node.kill()
+    for node in [node.launch() for node in nodes]:
+        node.await_start()
+    restart = await_event(nodes, "failover", "")
+    assert "started its shard again after every in-sync copy was lost" in restart["text"]
+    assert restart["severity"] == "warning" and "TAKEOVER" not in str(events(nodes[0]))
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("stop, severity", [("kill", "warning"), ("terminate", "info")])
 def test_a_restart_of_all_nodes_shows_whether_they_crashed(make_cluster: Factory, stop: str, severity: str) -> None:
     nodes = make_cluster(2)

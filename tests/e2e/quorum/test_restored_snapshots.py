@@ -86,6 +86,7 @@ def test_a_snapshot_on_the_primary_restores_the_shard(make_node: MakeNode, tmp_p
     doctor.follow(shard.voter, "snapshot-restored")
     doctor.expect_keys(shard.primary, BACKED_UP)
     assert len(list(shard.primary.folder.glob("appendonlydir.replaced-*"))) == 1
+    await_that(lambda: "restored its shard" in str(shard.primary.call("CLUSTER", "TIMELINE")), shard.primary.log_text)
 
 
 @pytest.mark.slow
