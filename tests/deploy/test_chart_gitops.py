@@ -114,6 +114,15 @@ def test_a_rendered_release_of_the_last_chart_is_upgraded(local_cluster: LocalCl
     assert release.stored_password() == release.access.password
 
 
+def test_a_release_keeps_its_size_when_the_manifests_begin_to_omit_it(namespace: Namespace) -> None:
+    release = AppliedRelease(namespace)
+    release.apply(primaries=1, persistence={"enabled": False}, drainSeconds=0)
+    release.fill(KEYS)
+    release.apply(drainSeconds=120)
+    assert "ScaledByHand" not in namespace.kubectl("get", "events")
+    await_members_and_keys(release)
+
+
 def test_a_backup_is_restored_only_once(namespace: Namespace) -> None:
     def await_jobs() -> None:
         release.namespace.kubectl("wait", "--for=condition=Complete", "--timeout=5m", "jobs", "--all")

@@ -95,12 +95,19 @@ def test_only_backups_may_reach_object_storage(render: Render) -> None:
 
 
 @pytest.mark.parametrize("values, sizes", [
-    ("primaries=3", [None]), ("sharding=false,witness.enabled=true", [None, 1]), ("image.tag=0.5.0", [6]),
+    ("primaries=3", [None]), ("sharding=false,witness.enabled=true", [None, 1]),
     ("rollout.guarded=false", [6]), ("autoBalance=false", [6]), (WITH_HOOKS, [6])])
 def test_without_hooks_only_the_controller_lowers_a_size(helm: Helm, values: str, sizes: list[int | None]) -> None:
     objects = plain(helm, values)
     assert [one["spec"].get("replicas") for one in of(objects, "StatefulSet")] == sizes
     assert ("--set-sizes" in json.dumps(objects)) is (None in sizes)
+
+
+def test_without_hooks_the_last_image_is_refused(helm: Helm) -> None:
+    """Its controller sets no sizes, so the manifests would need `replicas` until the next change of the image."""
+    done = helm("template", "kv", str(CHART), "--set=image.tag=0.5.0")
+    assert done.returncode != 0 and "Upgrade the chart and the image together" in done.stderr
+    assert plain(helm, "image.tag=0.5.0", WITH_HOOKS)
 
 
 def test_a_pod_stops_within_minutes_and_a_sync_fails_within_minutes(render: Render) -> None:

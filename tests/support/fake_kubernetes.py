@@ -43,6 +43,7 @@ class StatefulSet(contextlib.ExitStack):
         self.refused = 0
         self.budget = True  # whether the disruption budget allows an eviction
         self.conditions: list[Object] = []  # that the controller has written to its Deployment
+        self.annotations: dict[str, str] = {}  # of the StatefulSet, besides its checksum
         self.secret: dict[str, str] = {}
         self.controller: subprocess.Popen | None = None
         for name in ("namespace", "token", "log", "state"):
@@ -136,7 +137,8 @@ class StatefulSet(contextlib.ExitStack):
 
     def _describe(self) -> Object:
         revision = self.revision  # A test changes the checksum first.
-        found: Object = {"metadata": {"name": "kv", "annotations": {"skein/checksum": self.checksum}},
+        annotations = {"skein/checksum": self.checksum, **self.annotations}
+        found: Object = {"metadata": {"name": "kv", "annotations": annotations},
                          "spec": {"replicas": self.size, "updateStrategy": {"type": "OnDelete"}},
                          "status": {"updateRevision": revision}}
         found["metadata"]["resourceVersion"] = str(hash(json.dumps([found, self._list_pods()])))
@@ -154,6 +156,8 @@ class StatefulSet(contextlib.ExitStack):
             self.conditions += body["status"]["conditions"]
         elif exchange.command == "POST":
             self.events.append(body["message"])
+        elif "metadata" in body:
+            self.annotations.update(body["metadata"]["annotations"])
         elif exchange.command == "PATCH":
             added = {one["path"]: one["value"] for one in body}
             self.size = added.get("/spec/replicas", self.size)

@@ -23,6 +23,7 @@ using JsonValue = google::protobuf::Value;
 constexpr std::string_view kAccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount";
 constexpr std::string_view kFieldManager = "skein-admin";
 constexpr char kPodNameLabel[] = "statefulset.kubernetes.io/pod-name";
+constexpr char kLastApplied[] = "kubectl.kubernetes.io/last-applied-configuration";
 constexpr std::string_view kCompleteCondition = "RolloutComplete";
 constexpr int kPodsPerPage = 100;
 constexpr int kMaxListedPods = 100000;
@@ -102,6 +103,15 @@ bool IsStrayOwner(const JsonValue& entry) {
   return TextAt(entry, "manager") == kFieldManager || TextAt(entry, "subresource") == "scale";
 }
 
+// The manifest that kubectl has last applied to an object; null if there is none.
+JsonValue LastApplied(const JsonValue& object) {
+  const auto& annotations = At(object, "metadata.annotations").struct_value().fields();
+  const auto found = annotations.find(std::string(kLastApplied));
+  return found == annotations.end() ? JsonValue() : ParseJson(found->second.string_value()).value_or(JsonValue());
+}
+
+bool HasSize(const JsonValue& manifest) { return At(manifest, "spec.replicas").kind_case() == JsonValue::kNumberValue; }
+
 void AddPodToItsSet(const JsonValue& pod, std::vector<StatefulSetState>* sets) {
   const std::string& name = TextAt(pod, "metadata.name");
   const size_t dash = name.rfind('-');
@@ -122,6 +132,7 @@ StatefulSetState SetStateOf(const JsonValue& set) {
   for (const JsonValue& entry : At(set, "metadata.managedFields").list_value().values()) {
     state.has_stray_owner |= IsStrayOwner(entry);
   }
+  state.has_applied_size = HasSize(LastApplied(set));
   state.generation = NumberAt(set, "metadata.generation");
   state.on_delete = TextAt(set, "spec.updateStrategy.type") == "OnDelete";
   state.observed = NumberAt(set, "status.observedGeneration") == state.generation;
@@ -283,6 +294,22 @@ absl::Status KubernetesApi::Disown(const std::string& set) {
     found = true;
   }
   return found ? Request("PATCH", SetPath(set), patch.Text()).status() : absl::OkStatus();
+}
+
+absl::Status KubernetesApi::ForgetAppliedSize(const std::string& set) {
+  ASSIGN_OR_RETURN(const JsonValue object, ParseJson(Request("GET", SetPath(set))));
+  JsonValue manifest = LastApplied(object);
+  if (!HasSize(manifest)) return absl::OkStatus();
+  JsonValue& spec = manifest.mutable_struct_value()->mutable_fields()->at(std::string("spec"));
+  spec.mutable_struct_value()->mutable_fields()->erase(std::string("replicas"));
+  std::string text;
+  if (!google::protobuf::util::MessageToJsonString(manifest, &text).ok()) {
+    return absl::InternalError(fmt::format("the annotation {} of {} cannot be rewritten", kLastApplied, set));
+  }
+  const Json metadata = Json::Object()
+                            .Set("resourceVersion", TextAt(object, "metadata.resourceVersion"))
+                            .Set("annotations", Json::Object().Set(kLastApplied, text));
+  return Request("PATCH", SetPath(set), Json::Object().Set("metadata", metadata).Text()).status();
 }
 
 absl::Status KubernetesApi::Warn(const StatefulSetState& set, std::string_view reason, const std::string& message) {

@@ -64,6 +64,9 @@ class KubernetesApi {
   // Ends the ownership of fields that these methods or `kubectl scale` have taken. Otherwise a server-side apply would
   // report a conflict.
   absl::Status Disown(const std::string& set);
+  // Removes `replicas` from kubectl's record of the last manifest. Otherwise `kubectl apply` would reset that field to
+  // 1 as soon as a manifest omits it.
+  absl::Status ForgetAppliedSize(const std::string& set);
   // Adds an event that `kubectl describe` shows.
   absl::Status Warn(const StatefulSetState& set, std::string_view reason, const std::string& message);
 

@@ -102,13 +102,16 @@ class ReleaseController {
     // Every change of a pod that matters here also changes the status of its StatefulSet.
     if (versions == settled_versions_) return std::string();
     RETURN_IF_ERROR(api_.ReadPods(arguments_->Value("--selector"), &sets));
-    // Neither of these prevents the update if it fails, because the update may be what repairs the cluster.
-    const absl::Status claims = ProtectClaims(sets);
+    // None of these prevents the update if it fails, because the update may be what repairs the cluster.
+    absl::Status protection = ProtectClaims(sets);
+    for (const StatefulSetState& set : sets) {
+      if (set.has_applied_size && !arguments_->Has("--set-sizes")) protection.Update(api_.ForgetAppliedSize(set.name));
+    }
     absl::StatusOr<std::string> resize = size_keeper_.has_value() ? size_keeper_->Advance(sets) : std::string();
     ASSIGN_OR_RETURN(std::string pending, Update(std::move(sets)));
     if (resize.ok() ? !resize->empty() : pending.empty()) return resize;
     if (!pending.empty()) return pending;
-    RETURN_IF_ERROR(claims);
+    RETURN_IF_ERROR(protection);
     settled_versions_ = versions;
     return pending;
   }

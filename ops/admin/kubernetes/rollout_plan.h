@@ -36,6 +36,7 @@ struct StatefulSetState {
   std::string revision;             // of the template
   std::string checksum;             // the checksum of the chart values that produced the StatefulSet
   bool has_stray_owner = false;     // see KubernetesApi::Disown
+  bool has_applied_size = false;    // see KubernetesApi::ForgetAppliedSize
   std::map<int, PodState> surplus;  // the pods beyond its size, by ordinal
 };
 

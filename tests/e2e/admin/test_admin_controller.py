@@ -1,5 +1,6 @@
 """The chart's controller and preStop hook, with real nodes that have no volumes. tests/deploy uses Kubernetes."""
 
+import json
 import pathlib
 from collections.abc import Iterator
 
@@ -136,6 +137,17 @@ def test_scaling_to_zero_stops_the_pods(pods: StatefulSet) -> None:
     pods.size = 0
     pods.wait(lambda: not pods.pods and pods.events)
     assert pods.size == 0 and "only if they have volumes" in pods.events[0]
+
+
+def test_kubectl_forgets_the_size_and_nothing_else(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    """Otherwise it would reset the size to 1 when a later manifest omits it."""
+    record = "kubectl.kubernetes.io/last-applied-configuration"
+    spec = {"template": {"metadata": {"labels": {"replicas": "<é>"}}, "spec": {"runAsUser": 1000680000, "a": [False]}}}
+    with StatefulSet(make_node, tmp_path) as pods:
+        pods.annotations[record] = json.dumps({"spec": {"replicas": 2, **spec}})
+        pods.apply(1)
+        pods.settle()
+        assert json.loads(pods.annotations[record], parse_float=str) == {"spec": spec} and pods.size == 2
 
 
 def test_only_missing_secrets_are_generated(make_node: Factory, tmp_path: pathlib.Path) -> None:

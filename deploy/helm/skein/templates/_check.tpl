@@ -68,6 +68,10 @@
 {{- if regexMatch "^v?0[.][0-4][.]" (toString $values.image.tag) }}
 {{- fail (printf "\n\nimage.tag: this chart needs an image of 0.5.0 or later, not %s. Upgrade the chart and the image to 0.5.0 first, and then to %s" $values.image.tag .Chart.AppVersion) }}
 {{- end }}
+{{- /* The next image would make kubectl reset `replicas`, and these pods have too little time to restart in turn. */}}
+{{- if and (include "skein.lastImage" .) (include "skein.setsSizes" .) }}
+{{- fail (printf "\n\nimage.tag: the output of helm template needs an image of %s or later, not %s. Upgrade the chart and the image together" .Chart.AppVersion $values.image.tag) }}
+{{- end }}
 {{- if and ($values.resources.requests).memory ($values.resources.limits).memory }}
 {{- $request := include "skein.bytes" (list "resources.requests.memory" $values.resources.requests.memory) | int64 }}
 {{- if gt $request (include "skein.bytes" (list "resources.limits.memory" $values.resources.limits.memory) | int64) }}

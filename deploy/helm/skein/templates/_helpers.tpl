@@ -65,7 +65,7 @@ Plain `helm template` does neither. kubectl would run all hooks at once, and fai
 Kubernetes would delete the pods beyond a lower number before they are drained.
 */}}
 {{- define "skein.setsSizes" -}}
-{{ if and (include "skein.drains" .) (not (include "skein.hooks" .)) (not (include "skein.lastImage" .)) }}true{{ end }}
+{{ if and (include "skein.drains" .) (not (include "skein.hooks" .)) }}true{{ end }}
 {{- end }}
 
 {{/* The part of a Job's spec that ends it without another attempt when its task has stalled. */}}
