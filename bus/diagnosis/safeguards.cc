@@ -18,6 +18,8 @@ class FreshnessSurvey {
     if (limit > 0 && (limit_ == 0 || limit < limit_)) limit_ = limit;
   }
 
+  bool has_report() const { return last_ != 0; }
+
   Freshness Result(int64_t customary_limit) const {
     if (last_ == 0) return {std::nullopt, limit_, limit_ != 0 && now_ - known_since_ > limit_};
     const int64_t age = std::max<int64_t>(0, now_ - last_);
@@ -35,6 +37,7 @@ BackupState BackupStateOf(std::span<const proto::NodeStatus* const> statuses, in
   const int64_t now = unix_ms / 1000;
   FreshnessSurvey backup(now), archive(now);
   bool has_keys = false;
+  int64_t consumed = 0;  // how far an archive had come according to the known consumers, which outlast a restart
   for (const proto::NodeStatus* status : statuses) {
     if (status == nullptr) continue;
     const proto::NodeStatus::Backups& own = status->backups();
@@ -42,7 +45,12 @@ BackupState BackupStateOf(std::span<const proto::NodeStatus* const> statuses, in
     backup.Add(own.last_backup_time(), started, own.max_age());
     archive.Add(own.last_archived_time(), started, own.max_lag());
     has_keys |= status->keys() != 0;
+    for (const proto::NodeStatus::Consumer& consumer : status->consumer()) {
+      if (consumer.kind() == "archive" && !consumer.running())
+        consumed = std::max(consumed, now - static_cast<int64_t>(consumer.lag_ms() / 1000));
+    }
   }
+  if (!archive.has_report()) archive.Add(consumed, now, /*limit=*/0);
   BackupState state{backup.Result(kCustomaryBackupAge), archive.Result(kCustomaryArchiveLag)};
   state.backup.overdue &= has_keys;
   return state;

@@ -60,6 +60,15 @@ def test_the_archive_is_behind_until_a_follower_runs(make_node: Factory, tmp_pat
     doctor.expect_keys(node)
 
 
+def test_a_stopped_follower_is_reported_after_a_restart(make_node: Factory) -> None:
+    node = start(make_node)
+    node.call("CHANGEFEED", "REPORT", "archive", "nightly", 3600 * 1000)
+    await_that(lambda: list(node.folder.rglob("*consumers*")))
+    node.terminate()
+    doctor.await_findings(node.start(), "archive-behind")
+    await_that(lambda: metric(node, "skein_archive_lag_seconds") >= 3600)
+
+
 @doctor.remedy("disk-space", "INFO persistence")
 def test_a_disk_is_reported_before_it_is_full(small_disk: pathlib.Path, make_node: Factory) -> None:
     node = start(make_node, dir=small_disk)
