@@ -1,6 +1,7 @@
 #include "bus/quorum/slot_changes.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "bus/quorum/key_moves.h"
@@ -18,14 +19,14 @@ bool Contains(const Configuration& configuration, const std::vector<SlotRange>& 
 }
 
 // Node records carry the transfers, and their size is limited.
-bool Fit(const std::vector<Transfer>& transfers, size_t most) {
+bool Fit(const std::vector<Transfer>& transfers) {
   size_t bytes = 0;
   proto::NodeRecord slots;
   for (const Transfer& transfer : transfers) {
     WriteSlots(ToSet(transfer.slots), &slots);
     bytes += slots.ByteSizeLong();
   }
-  return transfers.size() <= most && bytes <= kMaxTransferBytes;
+  return bytes <= kMaxTransferBytes;
 }
 
 }  // namespace
@@ -51,7 +52,12 @@ std::string SlotChanges::WhyBusy(const Configuration& saved, const Transfer& tra
   }
   all.push_back(transfer);
   // One place stays free for an abort, which another group may need before it can end one of these.
-  return Fit(all, kMaxTransfers - 1) ? "" : "TRYAGAIN too many migrations are in progress";
+  if (all.size() >= kMaxTransfers) {
+    return "TRYAGAIN too many migrations are in progress: a shard can take part in " +
+           std::to_string(kMaxTransfers - 1) +
+           " at a time, and each open slot counts as one. Finish or cancel one of them first";
+  }
+  return Fit(all) ? "" : "TRYAGAIN too many migrations are in progress";
 }
 
 std::string SlotChanges::Expect(const Configuration& saved, Transfer transfer) {

@@ -164,6 +164,21 @@ def test_a_slot_is_served_again_when_its_target_is_forgotten(make_node: MakeNode
     assert source.call("MGET", KEYS[0], KEYS[-1]) == [None, KEYS[-1].encode()]
 
 
+@pytest.mark.slow
+def test_the_limit_of_open_slots_is_explained(make_node: MakeNode) -> None:
+    source, target, _ = start(make_node)
+    limit = 31
+    for slot in range(limit):
+        open_slot(source, target, slot)
+    for node, action, peer in ((target, "IMPORTING", source), (source, "MIGRATING", target)):
+        with pytest.raises(resp.Error, match="TRYAGAIN .* %d at a time.* Finish or cancel one" % limit):
+            node.call("CLUSTER", "SETSLOT", limit, action, peer.node_id(), "TIMEOUT", 100)
+    set_slot(target, "NODE", target, 0)
+    open_slot(source, target, limit)
+    set_slot(source, "STABLE", slot=1)
+    open_slot(source, target, limit + 1)
+
+
 def test_no_slot_opens_while_a_node_could_not_read_the_configuration(make_node: MakeNode) -> None:
     with contextlib.ExitStack() as stack:
         # Each node appears to the other as one of release 0.5.0.
