@@ -150,6 +150,8 @@ class ShutdownControl {
   virtual absl::Status Request(ShutdownRequest request) = 0;
   // SHUTDOWN ABORT. False unless a shutdown is waiting for replicas.
   virtual bool Abort() = 0;
+  // The time (CLOCK_MONOTONIC) from which shutdown-timeout counts, or 0 unless a shutdown is waiting for replicas.
+  virtual int64_t waiting_since_ms() const = 0;
 
  protected:
   ~ShutdownControl() = default;

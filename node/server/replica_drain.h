@@ -3,6 +3,7 @@
 #ifndef SKEIN_NODE_SERVER_REPLICA_DRAIN_H_
 #define SKEIN_NODE_SERVER_REPLICA_DRAIN_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -19,8 +20,11 @@ namespace skein::node {
 
 class ReplicaDrain {
  public:
-  ReplicaDrain(ReplicationHost* node, const ShutdownRequests* requests, WritePause* pause)
-      : node_(node), requests_(requests), pause_(pause) {}
+  // Other threads may read `began_ms`, the time from which shutdown-timeout counts. It is 0 again afterwards.
+  ReplicaDrain(ReplicationHost* node, const ShutdownRequests* requests, WritePause* pause,
+               std::atomic<int64_t>* began_ms)
+      : node_(node), requests_(requests), pause_(pause), began_ms_(*began_ms) {}
+  ~ReplicaDrain() { began_ms_ = 0; }
 
   // False if the shutdown is aborted. Writes may still be paused afterwards.
   bool Run();
@@ -71,7 +75,7 @@ class ReplicaDrain {
   ReplicationHost* const node_;
   const ShutdownRequests* const requests_;
   WritePause* const pause_;
-  int64_t began_ms_ = 0;
+  std::atomic<int64_t>& began_ms_;
   std::vector<storage::Lsn> goal_;           // by storage shard
   std::map<std::string, Replica> replicas_;  // by ID, or by address for Redis
   Successors successors_;

@@ -4,6 +4,7 @@
 #define SKEIN_NODE_SERVER_SHUTDOWN_COORDINATOR_H_
 
 #include <atomic>
+#include <cstdint>
 #include <functional>
 #include <utility>
 
@@ -32,6 +33,7 @@ class ShutdownCoordinator final : public ShutdownControl {
   // ---- ShutdownControl
   absl::Status Request(ShutdownRequest request) override;
   bool Abort() override { return !starting_() && requests_.Abort(); }
+  int64_t waiting_since_ms() const override { return drain_began_ms_.load(); }
 
   // Readable once a shutdown has been requested.
   int fd() const { return requests_.fd(); }
@@ -45,6 +47,8 @@ class ShutdownCoordinator final : public ShutdownControl {
   absl::Status Prepare(const ShutdownOptions& of_signal, const Steps& steps);
   // Makes the shutdown final, and notifies the clients that requested it.
   void Accept();
+  // ReplicaDrain keeps this up to date for waiting_since_ms.
+  std::atomic<int64_t>* drain_began_ms() { return &drain_began_ms_; }
 
  private:
   // Enforces SAFE, and makes NOSAVE abandon a running script.
@@ -56,6 +60,7 @@ class ShutdownCoordinator final : public ShutdownControl {
   ShutdownRequests requests_;
   std::atomic<bool> stopping_{false};
   std::atomic<bool> abandons_scripts_{false};
+  std::atomic<int64_t> drain_began_ms_{0};
 };
 
 }  // namespace skein::node

@@ -32,7 +32,10 @@ void FinishTransactions(ShardSet& shards, int64_t timeout_ms) {
 absl::Status NodeImpl::PrepareStop(const ShutdownOptions& of_signal) {
   WritePause pause(&loops());
   const ShutdownCoordinator::Steps steps{
-      .drain_replicas = [&](const ShutdownRequests& requests) { return ReplicaDrain(this, &requests, &pause).Run(); },
+      .drain_replicas =
+          [&](const ShutdownRequests& requests) {
+            return ReplicaDrain(this, &requests, &pause, shutdown_.drain_began_ms()).Run();
+          },
       .save =
           [&](const ShutdownOptions& options) {
             const bus::TopologyPtr cluster = topology();

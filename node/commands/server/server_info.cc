@@ -32,6 +32,7 @@
 #include "node/search/search_service.h"
 #include "node/service/supervisor.h"
 #include "node/stats/secrets.h"
+#include "node/util/clock.h"
 #include "node/util/version.h"
 
 namespace skein::node {
@@ -88,6 +89,10 @@ void Server(const InfoView& v) {
   v.Line("executable", InfoValue(std::string(program, n > 0 ? static_cast<size_t>(n) : 0)));
   v.Line("config_file", InfoValue(v.config->config_file));
   v.Line("io_threads_active", 0);
+  if (const int64_t since_ms = v.node->shutdown().waiting_since_ms(); since_ms != 0) {
+    const int64_t until_ms = since_ms + int64_t{v.config->shutdown_timeout} * 1000;
+    v.Line("shutdown_in_milliseconds", std::max<int64_t>(0, until_ms - ReadMonoMs()));
+  }
   TcpListener(v, 0, "tcp", v.config->port);
   if (!v.config->unixsocket.empty()) v.Line("listener1", "name=unix,bind=" + InfoValue(v.config->unixsocket));
   TcpListener(v, 2, "tls", v.config->tls_port);

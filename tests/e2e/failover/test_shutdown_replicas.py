@@ -98,6 +98,21 @@ def test_what_was_not_delivered_is_logged(make_node: Make, end: tuple[str, ...])
     assert "replica 127.0.0.1:%d has not acknowledged" % replica.port in primary.log_text()
 
 
+def test_info_counts_down_while_a_shutdown_waits(make_node: Make) -> None:
+    field = "shutdown_in_milliseconds"
+    primary, replica = pair(make_node)
+    assert field not in primary.info("server")
+    with frozen(replica):
+        primary.call("SET", "k", "v")
+        primary.process.terminate()
+        await_waiting(primary)
+        left = int(primary.info("server")[field])
+        assert 500_000 < left <= 600_000
+        await_that(lambda: int(primary.info("server")[field]) < left)
+        assert primary.call("SHUTDOWN", "ABORT") == b"OK"
+        await_that(lambda: field not in primary.info("server"))
+
+
 def test_abort_resumes_writes(make_node: Make) -> None:
     primary, replica = pair(make_node)
     with frozen(replica), primary.client() as stopper, primary.client() as writer:
