@@ -41,10 +41,16 @@ void FlowSender::KeepLimit() {
   Close("client-output-buffer-limit replica");
 }
 
+// The backlog stays in memory in any case, so a lower limit would save nothing.
+bool FlowSender::OverHardLimit() const {
+  const uint64_t hard = loop_->config().output_replica.hard;
+  return hard != 0 && cursor_->lag() > std::max(hard, BacklogOfShard(loop_->config()));
+}
+
 bool FlowSender::OverOutputLimit() {
   const OutputLimit& limit = loop_->config().output_replica;
   const uint64_t lag = cursor_->lag();
-  if (limit.hard != 0 && lag > limit.hard) return true;
+  if (OverHardLimit()) return true;
   if (limit.soft == 0 || lag <= limit.soft) {
     over_soft_since_ = 0;
     return false;

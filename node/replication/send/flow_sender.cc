@@ -217,7 +217,8 @@ void FlowSender::Continue(storage::Lsn from) {
   ReportCommit(&answer_);
   counts_->partial.fetch_add(1, std::memory_order_relaxed);
   cursor_ = backlog()->Pin(from);
-  if (cursor_ != nullptr) {
+  // A flow that began beyond the limit could be closed before it has sent anything, and so could each later one.
+  if (cursor_ != nullptr && !OverHardLimit()) {
     LOG(INFO) << Name() << ": partial resynchronization from LSN " << from << ", " << cursor_->lag()
               << " bytes from the backlog";
     pending_ = std::move(answer_);

@@ -177,6 +177,7 @@ class FlowSender {
   // If it pins too much of the backlog, it goes on from the AOF or a spill, or closes.
   void KeepLimit();
   bool OverOutputLimit();
+  bool OverHardLimit() const;
   bool OverSyncLimit(bool has_aof) const;
   void LeaveToAof();
   void BeginSpill();

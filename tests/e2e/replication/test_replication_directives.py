@@ -1,10 +1,12 @@
 """What directives of replication do, one by one."""
 
+from collections.abc import Callable
 
 import pytest
 
 import resp
 from conftest import skein_only
+from support import harness
 from support.replicas import Load, caught_up, follow, frozen, linked, replication, same
 from support.waits import await_that
 from support.wire import Wire
@@ -120,6 +122,21 @@ def test_what_waits_for_a_replica_too_long_is_given_up(make):
     await_that(lambda: linked(replica) and stat(primary, "sync_full") > full, lambda: replica.log_text()[-2000:])
     same(primary, replica)
     assert replica.call("DBSIZE") == 4000
+
+
+@pytest.mark.slow
+def test_a_replica_catches_up_from_a_backlog_that_exceeds_the_output_limit(make: Callable[..., harness.Node]) -> None:
+    primary, replica = make(repl_backlog_size="64mb").start(), make().start()
+    follow(replica, primary)
+    primary.call("CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0")
+    full = stat(primary, "sync_full")
+    with frozen(replica):
+        primary.call("CLIENT", "KILL", "TYPE", "replica")
+        for number in range(100):
+            primary.call("SET", "{a}%d" % number, "x" * 100_000)
+    caught_up(primary, replica)
+    assert replica.call("DBSIZE") == 100
+    assert (stat(primary, "sync_full"), stat(primary, "client_output_buffer_limit_disconnections")) == (full, 0)
 
 
 def test_a_replica_that_is_too_late_does_not_count(make):
