@@ -40,6 +40,12 @@ Args ShardChannelsOf(const CommandInfo& info, Args argv) {
   return info.publishes ? argv.subspan(1, 1) : argv.subspan(1);
 }
 
+bool AdministersCluster(const QueuedCall& call) {
+  const CommandSpec& spec = *call.spec;
+  return spec.parent != nullptr && std::string_view(spec.parent) == "cluster" && spec.scope == Scope::kSession &&
+         (spec.flags & (kFlagAdmin | kFlagWrite)) == kFlagAdmin;
+}
+
 bool Watches(const ClientSession& s) { return s.transaction != nullptr && s.transaction->watch_id != 0; }
 
 }  // namespace
@@ -404,6 +410,8 @@ Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& 
   }
   meter_->Show(p.spec(), s.caller(), argv);
   LogPoints points = executor_->EndUnit(*work);
+  // Their replies show no data, and the node may no longer lead its shard when they have run.
+  if (!Watches(s) && std::ranges::all_of(plan.calls, AdministersCluster)) points.clear();
   blocking_->ServeHeld();
   if (rest == nullptr) {
     Discard(s);

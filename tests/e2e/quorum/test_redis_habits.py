@@ -65,6 +65,15 @@ def test_a_primary_that_is_reset_is_replaced_by_its_replica(make_node: MakeNode)
 
 
 @pytest.mark.slow
+def test_a_reset_in_a_transaction_needs_no_confirmation_by_the_replicas(make_node: MakeNode) -> None:
+    nodes = start(make_node, "PPP0", quorum_reads="linearizable", cluster_quorum_timeout=60000)
+    nodes[0].call("FLUSHALL")
+    nodes[3].freeze()
+    with nodes[0].client() as client:
+        assert client.pipeline([["MULTI"], ["CLUSTER", "RESET", "HARD"], ["EXEC"]])[-1] == [b"OK"]
+
+
+@pytest.mark.slow
 def test_voters_are_forgotten_in_quick_succession(make_node: MakeNode) -> None:
     primary, *spares = form(make_node, 1, 0, 4, **DEFAULT)
     for spare in [spare.node_id() for spare in spares]:
