@@ -40,6 +40,7 @@ ALL = [
     Known("COMMAND DOCS shows the empty string in quotes", 'migrate: option ("")?$'),
     Known("the channel of SPUBLISH is routed as a key", "COMMAND GETKEYS spublish", "-ERR", "-ERR"),
     Known("CLUSTER LINKS has the option FULL", r"cluster\|links: (arity|reply to cluster links x)$"),
+    Known("cjson keeps all digits", r".*cjson\.encode\(.*2\^53", ".*9007199254740992", r".*9\.007199254741e"),
     Known("other wording", "REPLICAOF localhost x$|Z?SCAN .*NOVALUES$"),
 ]
 

@@ -75,7 +75,7 @@ def expression(chance: random.Random) -> str:
 
 def script(chance: random.Random) -> str:
     """It takes KEYS, and one argument."""
-    lines = ["local out = {}", "redis.setresp(%d)" % chance.choice((2, 2, 3))]
+    lines = ["local out = {}", "cjson.encode_number_precision(14)", "redis.setresp(%d)" % chance.choice((2, 2, 3))]
     for _ in range(chance.randint(1, 6)):
         form = chance.choice(("%s", "%s", "for i = 1, 3 do %s end", "if %s then %%s end" % command(chance)))
         lines.append(form % ("out[#out + 1] = " + expression(chance)))

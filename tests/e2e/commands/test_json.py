@@ -33,7 +33,9 @@ pytestmark = skein_only
 RECORDINGS = harness.ROOT / "tests" / "compat" / "modules"
 MakeNode = Callable[..., harness.Node]
 # Recorded replies that are wrong, with Skein's reply and the reason.
-KNOWN_DIFFERENCES = {r"$21\r\n1.8446744073709552e19\r\n": (r"$20\r\n18446744073709551616\r\n", "Redis rounds 2^64")}
+KNOWN_DIFFERENCES = {
+    r"$21\r\n1.8446744073709552e19\r\n": (r"$20\r\n18446744073709551616\r\n", "Redis rounds 2^64"),
+    r"*2\r\n$2\r\n{}\r\n$3\r\n[3]\r\n": (r"*2\r\n$2\r\n[]\r\n$3\r\n[3]\r\n", "the cjson of Redis turns [] into {}")}
 LONG_NUMBERS = [b"123456789012345678901", b"-9223372036854775809", b"18446744073709551615", b"1" + b"0" * 100,
                 b"0.1234567890123456789012", b"9007199254740993.0", b"1e-400"]
 

@@ -1,6 +1,7 @@
 """What a script or function leaves behind in Lua is the same on every loop."""
 
 import concurrent.futures
+import json
 from collections.abc import Iterator
 from typing import Any
 
@@ -112,19 +113,34 @@ def test_a_seed_lasts_for_one_script(clients: list[resp.Client]) -> None:
 
 @pytest.mark.parametrize("ending", ["return 1", "error('stop')"])
 def test_the_settings_of_cjson_last_for_one_script(clients: list[resp.Client], ending: str) -> None:
-    encode = "return cjson.encode({123456, cjson.decode('[]')})"
-    change = "cjson.encode_number_precision(2) cjson.decode_array_with_array_mt(true) "
+    encode = "return cjson.encode({2^53, cjson.decode('[]')})"
+    change = "cjson.encode_number_precision(2) cjson.decode_array_with_array_mt(false) "
     clients[0].call("FUNCTION", "LOAD", library("json", "", encode=encode, change=change + ending))
     for client in clients:
-        assert client.call("EVAL", change + encode, 0) == b"[1.2e+05,[]]"
+        assert client.call("EVAL", change + encode, 0) == b"[9e+15,{}]"
         client.pipeline([["EVAL_RO", change + ending, 0], ["FCALL", "change", 0]])
-        assert client.pipeline([["EVAL", encode, 0], ["FCALL", "encode", 0]]) == 2 * [b"[123456,{}]"]
+        assert client.pipeline([["EVAL", encode, 0], ["FCALL", "encode", 0]]) == 2 * [b"[9007199254740992,[]]"]
+
+
+def test_cjson_encodes_what_it_has_decoded(clients: list[resp.Client]) -> None:
+    again = "return cjson.encode(cjson.decode(ARGV[1]))"
+    for value in (1736442000123456, -2 ** 53, 1736442000.123456, 0.1 + 0.2, 5e-324, 1.7976931348623157e308, 0.5, [], {},
+                  {"tags": [], "rows": [[], {}, [1 / 3, "[]"]], "at": 1736442000123456}):
+        assert repr(json.loads(clients[0].call("EVAL", again, 0, json.dumps(value)), object_hook=by_name)) == repr(
+            json.loads(json.dumps(value), object_hook=by_name))
+    as_in_redis = "cjson.encode_number_precision(14) cjson.decode_array_with_array_mt(false) "
+    assert clients[0].call("EVAL", as_in_redis + again, 0, "[[],1736442000123456]") == b"[{},1.7364420001235e+15]"
+
+
+def by_name(fields: dict[str, object]) -> dict[str, object]:
+    return dict(sorted(fields.items()))
 
 
 def test_a_library_with_state_keeps_its_own_settings_of_cjson(clients: list[resp.Client]) -> None:
     encode = "return cjson.encode(cjson.decode('[]'))"
     clients[0].call("FUNCTION", "LOAD", library(
-        "once", "local ready", once="if not ready then cjson.decode_array_with_array_mt(true) ready = 1 end " + encode))
+        "once", "local ready",
+        once="if not ready then cjson.decode_array_with_array_mt(false) ready = 1 end " + encode))
     clients[0].call("FUNCTION", "LOAD", library("other", COUNTERS["variable"], other="count() " + encode))
     for client in clients:
-        assert client.pipeline([["FCALL", "once", 0], ["FCALL", "other", 0]]) == [b"[]", b"{}"]
+        assert client.pipeline([["FCALL", "once", 0], ["FCALL", "other", 0]]) == [b"{}", b"[]"]

@@ -1,5 +1,9 @@
-#include "node/scripting/json_arrays.h"
+#include "node/scripting/json_markers.h"
 
+#include <cmath>
+#include <cstdlib>
+
+#include "fmt/format.h"
 #include "node/scripting/codecs.h"
 #include "node/util/random_id.h"
 
@@ -78,9 +82,20 @@ bool IsEmptyArray(lua_State* lua) {
   return false;
 }
 
-void CopyWithMarkers(lua_State* lua) {
-  if (!lua_istable(lua, -1)) return;
+bool IsLongNumber(lua_State* lua) {
+  if (lua_type(lua, -1) != LUA_TNUMBER) return false;
+  const double number = lua_tonumber(lua, -1);
+  if (!std::isfinite(number) || (std::abs(number) < 1e14 && number == std::trunc(number))) return false;
+  return std::strtod(fmt::format("{:.14g}", number).c_str(), nullptr) != number;
+}
+
+void CopyWithMarkers(lua_State* lua, bool numbers) {
   ReserveStack(lua);
+  if (numbers && IsLongNumber(lua)) {
+    Push(lua, fmt::format("{}{}", Marker(), lua_tonumber(lua, -1)));
+    lua_remove(lua, -2);
+  }
+  if (!lua_istable(lua, -1)) return;
   const bool empty_array = IsEmptyArray(lua);
   lua_newtable(lua);
   if (empty_array) {
@@ -88,7 +103,7 @@ void CopyWithMarkers(lua_State* lua) {
     lua_rawseti(lua, -2, 1);
   }
   for (lua_pushnil(lua); lua_next(lua, -3) != 0; lua_rawset(lua, -4)) {
-    CopyWithMarkers(lua);
+    CopyWithMarkers(lua, numbers);
     lua_pushvalue(lua, -2);
     lua_insert(lua, -2);
   }
@@ -96,11 +111,12 @@ void CopyWithMarkers(lua_State* lua) {
 }
 
 std::string RemoveMarkers(std::string_view json) {
-  const std::string quoted = "\"" + Marker() + "\"";
+  const std::string opening = "\"" + Marker();
   std::string text;
-  for (size_t at = json.find(quoted); at != std::string_view::npos; at = json.find(quoted)) {
-    text.append(json.substr(0, at));
-    json.remove_prefix(at + quoted.size());
+  for (size_t at = json.find(opening); at != std::string_view::npos; at = json.find(opening)) {
+    const size_t digits = at + opening.size(), end = json.find('"', digits);
+    text.append(json.substr(0, at)).append(json.substr(digits, end - digits));
+    json.remove_prefix(end + 1);
   }
   return text.append(json);
 }
