@@ -37,15 +37,30 @@ absl::Status ValueLines::OnChange(const CommittedChange& change) {
       unknown_ |= *operation.slots;
     }
     for (const storage::EffectKey& key : operation.Keys()) {
-      if (key.written() &&
-          changed_.try_emplace({storage::DatabaseNumber(key.db), std::string(key.name)}, key.db).second)
+      if (!key.written()) continue;
+      ASSIGN_OR_RETURN(const bool readable, CanRead(key.db));
+      if (!readable) {
+        unknown_.set(storage::KeySlot(key.db, key.name));
+      } else if (changed_.try_emplace({storage::DatabaseNumber(key.db), std::string(key.name)}, key.db).second) {
         changed_bytes_ += kBytesPerKey + key.name.size();
+      }
     }
   }
   return changed_bytes_ < kMaxChangedBytes ? absl::OkStatus() : PrintChanged();
 }
 
+// A standby learns that a database has become whole or sharded only after it has received the first keys for it.
+absl::StatusOr<bool> ValueLines::CanRead(uint32_t db) {
+  if (!std::exchange(knows_databases_, true)) {
+    const absl::Status status = patience_.Retry([this] { return primaries_.RefreshIfDue(); });
+    if (absl::IsCancelled(status)) return true;  // PrintChanged handles the signal.
+    RETURN_IF_ERROR(status);
+  }
+  return storage::IsWhole(db) == primaries_.whole().contains(storage::DatabaseNumber(db));
+}
+
 absl::Status ValueLines::Review(LiveReader& reader) {
+  knows_databases_ = false;
   std::map<std::string, ShardProgress> earlier = std::exchange(reviewed_, {});
   for (const ShardProgress& shard : reader.Progress()) {
     const ShardProgress& before = earlier[shard.id];

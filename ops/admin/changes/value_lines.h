@@ -37,6 +37,8 @@ class ValueLines final : public ChangeLines {
  private:
   int64_t NextVersion();
   absl::StatusOr<bool> CanLoseWrites();
+  // Whether commands reach the keys of the database with this ID.
+  absl::StatusOr<bool> CanRead(uint32_t db);
   absl::Status PrintRead(const Key& key, uint32_t db, const KeyValue& value);
   absl::Status PrintClear(int64_t version, std::optional<uint32_t> db, const Slots& slots);
   void BeginValue(uint32_t db, std::string_view key);
@@ -48,7 +50,8 @@ class ValueLines final : public ChangeLines {
   int64_t snapshot_version_ = 0;
   std::unordered_map<Key, uint32_t, KeyHash> changed_;  // with the ID of each key's database
   size_t changed_bytes_ = 0;
-  Slots unknown_;                                  // These slots have changes that name no keys.
+  bool knows_databases_ = false;                   // CanRead has refreshed the list of whole databases in this step.
+  Slots unknown_;                                  // These slots have changes whose keys cannot be named or read.
   std::map<std::string, ShardProgress> reviewed_;  // by shard ID
 };
 

@@ -9,7 +9,7 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import harness, proxies, random_writes, retention, typed_keys, whole_tools
+from support import change_streams, harness, proxies, random_writes, retention, typed_keys, whole_tools
 from support.admin_tool import Factory, admin, at
 from support.replicas import caught_up
 from support.standbys import KEY, REFUSAL, UNSHARDED, await_same, single_nodes, site, writable
@@ -196,3 +196,16 @@ def test_search_indexes_follow(make_node: Factory, start_link: Factory, layout: 
     await_that(lambda: standby.call("FT.SEARCH", "alias", "@color:{blue}", "NOCONTENT") == [1, b"copied"])
     standby.call("FLUSHALL")
     await_that(lambda: source.call("FT._LIST") == [])
+
+
+@pytest.mark.slow
+def test_its_values_are_right_just_after_a_database_has_become_sharded(make_node: Factory, start_link: Factory) -> None:
+    source, standby = single_nodes(make_node)
+    whole_tools.make_whole(source, 0)
+    start_link(source, standby)
+    first = change_streams.once(standby, "--values")
+    admin("database", at(source), 0, "sharded")
+    source.call("SET", "key", "value")
+    await_that(lambda: b"keys=1" in standby.call("INFO", "keyspace"))
+    lines = change_streams.of_type(change_streams.after(first, standby), "value")
+    assert [(line["key"], line["value"]) for line in lines] == [("key", "value")]
