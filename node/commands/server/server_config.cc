@@ -122,6 +122,7 @@ void ConfigSetCommand(Call& call) {
   }
   if (switches_aof) return call.node->settings().SetAndSwitchAof(pairs, DeferConfigReply(call, bus, lockout, note));
   const absl::Status status = call.node->settings().Set(pairs);
+  call.session->state().closed_plain_port &= status.ok();
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
   if (bus != nullptr) return DeferConfigReply(call, bus, lockout, note)(status);
   note();

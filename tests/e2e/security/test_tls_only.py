@@ -162,7 +162,8 @@ def test_closing_the_plain_port_closes_its_connections(make: Make, make_node: Ma
     with (resp.Client(plain) as operator, resp.Client(plain) as idle, resp.Client(plain) as subscriber,
           resp.Client(plain) as blocked, primary.client() as secure, socket.socket(socket.AF_UNIX) as local):
         local.connect(path)
-        idle.call("CONFIG", "SET", "hz", 20)
+        with pytest.raises(resp.Error):
+            idle.call("CONFIG", "SET", "port", 0, "tls-port", plain_replica.port)
         subscriber.call("SUBSCRIBE", "news")
         blocked.send("BLPOP", "jobs", 0)
         await_that(lambda: int(primary.info("clients")["blocked_clients"]) == 1)
