@@ -55,6 +55,9 @@ void Save(ServedData* data) { ASSERT_TRUE(data->SaveRdb().ok()); }
 
 void Put(FaultFileSystem* fs, const std::string& dump) { ASSERT_TRUE(fs->ReplaceFile(kDump, dump).ok()); }
 
+// Makes the log look like one of release 0.5.0, which did not list the RDB files that it knew.
+void Unlist(FaultFileSystem* fs) { ASSERT_TRUE(fs->RemoveFile("/data/appendonlydir/dump.rdb.checksums").ok()); }
+
 // The same keys as Redis would have saved them, or a version of ours that knew no places, at that time.
 void Forget(FaultFileSystem* fs, UnixMillis saved) {
   const absl::StatusOr<RdbContents> held = ReadRdbFile(fs, kDump);
@@ -157,6 +160,7 @@ const Case kCases[] = {
          Save(data);
        });
        Life(disk, true, shards, killed, [](ServedData* data) { Fill(data, "logged"); });
+       Unlist(disk->get());
        Forget(other.get(), WallClock() + kHour);
        Put(disk->get(), other->Bytes(kDump));
        return saved;
@@ -171,6 +175,7 @@ const Case kCases[] = {
        const std::string dump = (*disk)->Bytes(kDump);
        *disk = std::make_unique<FaultFileSystem>();
        Contents logged = Life(disk, true, shards, killed, [](ServedData* data) { Fill(data, "logged"); });
+       Unlist(disk->get());
        Put(disk->get(), dump);
        Forget(disk->get(), WallClock() - kHour);
        return logged;
