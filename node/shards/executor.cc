@@ -252,7 +252,7 @@ void Executor::OpenUnit(const ShardWork& work, std::span<ShardHost* const> hosts
   unit_.by_slot = by_slot;
   unit_.now_ms = now_ms;
   unit_.admits_writes = (work.judged_as->flags & kFlagWrite) != 0;
-  unit_.written = unit_.write_refused = unit_.lacks_memory = false;
+  unit_.written = unit_.write_refused = unit_.lacks_memory = unit_.unlogged = false;
   unit_.may_write = work.may_write();
   unit_.beyond_slot = unit_.uses_libraries = false;
   CountLocked(1);
@@ -305,6 +305,7 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
                       .probes = false});
     points.back().SetOnlyLogs(work.slot);
   }
+  for (LogPoint& point : points) point.only_logs = !unit_.unlogged;
   unit_.hosts.clear();
   unit_.timed.reset();
   return points;
@@ -338,9 +339,10 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   meter_->Show(spec, call.caller, call.argv);
   const bool writes = (spec.flags & kFlagWrite) != 0;
   unit_.written = unit_.written || writes;
+  unit_.unlogged |= (spec.flags & (kFlagPubsub | kFlagAdmin)) != 0;
   const uint64_t began = ReadCycles();
   if (writes && unit_.lacks_memory) [[unlikely]] {
-    call.reply->Error("OOM an earlier write of this transaction lacked memory, so this one has not run");
+    call.reply->Error("OOM an earlier command of this transaction lacked memory, so this write has not run");
   } else if (spec.scope == Scope::kAllShards) {
     RunOnAllShards(call);
   } else if (sharded_ && call.shard != nullptr) {
@@ -353,8 +355,7 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
     TrackReads(call, locks_->shards().at(call.shard->index()));
   const std::string_view reply = out.view().substr(std::min(start, out.size()));
   // A script sees the error and decides for itself. The later writes of a transaction may rely on this one.
-  if (writes && !call.caller.scripted && reply.starts_with("-OOM ")) [[unlikely]]
-    unit_.lacks_memory = true;
+  if (reply.starts_with("-OOM ") && !call.caller.scripted) unit_.lacks_memory = true;
   meter_->CountInside(call, info, loop_->NoteCycles() - began, reply);
 }
 

@@ -99,7 +99,8 @@ class Executor {
     bool admits_writes = false;   // The unit has passed the checks for a write at its start.
     bool written = false;         // One of its commands has been a write.
     bool write_refused = false;   // One of its scripts has not been allowed to write.
-    bool lacks_memory = false;    // A write of the transaction has failed for that reason.
+    bool lacks_memory = false;    // A command of the transaction has failed for that reason.
+    bool unlogged = false;        // It may have an effect that a failover does not undo, such as a message.
     bool over_memory = false;     // as of the unit's start; keys cannot be evicted while a record is open
     bool beyond_slot = false;     // The unit has accessed a slot other than that of its keys.
     bool uses_libraries = false;  // The unit has looked up a function.

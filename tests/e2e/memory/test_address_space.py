@@ -77,15 +77,16 @@ def test_a_transaction_is_refused_as_a_whole(alone: Make) -> None:
     assert node.call("DBSIZE") == 0
 
 
-def test_a_transaction_writes_nothing_after_a_write_that_lacked_memory(alone: Make) -> None:
+@pytest.mark.parametrize("copying", [["SUNIONSTORE", "copy", "source"],
+                                     ["EVAL", "return redis.call('SUNIONSTORE', 'copy', 'source')", 0]])
+def test_a_transaction_writes_nothing_after_a_write_that_lacked_memory(alone: Make, copying: list[Any]) -> None:
     node = alone()
     node.call("SADD", "source", *(bytes([number]) * MIB for number in range(SIZE // MIB)))
     restart(node)
     with limited(node, SIZE):
-        copy, deletion, size = last_reply(node, ["MULTI"], ["SUNIONSTORE", "copy", "source"], ["DEL", "source"],
-                                          ["SCARD", "source"], ["EXEC"])
+        copy, deletion, size = last_reply(node, ["MULTI"], copying, ["DEL", "source"], ["SCARD", "source"], ["EXEC"])
         assert_refused(copy)
-        assert "an earlier write of this transaction" in str(deletion) and size == SIZE // MIB
+        assert "an earlier command of this transaction" in str(deletion) and size == SIZE // MIB
         assert last_reply(node, ["MULTI"], ["DEL", "source"], ["EXEC"]) == [1]
 
 
