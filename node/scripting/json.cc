@@ -64,7 +64,7 @@ void Measure(lua_State* lua, int depth, double* bytes, bool* needs_markers) {
     }
     if (highest > count) *bytes += MaxArrayLength(lua, highest, count) * kNullBytes;
   }
-  if (lua_istable(lua, -1) ? IsEmptyArray(lua) : IsLongNumber(lua)) {
+  if (lua_istable(lua, -1) ? IsEmptyArray(lua) : IsLongNumber(lua) && IsOn(lua, kPrecision)) {
     *needs_markers = true;
     *bytes += 2 * kScalarBytes;  // its marker
   }
