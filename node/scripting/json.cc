@@ -52,7 +52,7 @@ bool IsOn(lua_State* lua, const char* name) {
 void Measure(lua_State* lua, int depth, double* bytes, bool* needs_markers) {
   *bytes += BytesOf(lua, -1);
   if (lua_istable(lua, -1)) {
-    if (depth > kMaxDepth || lua_checkstack(lua, 4) == 0) {
+    if (depth > kMaxDepth || lua_checkstack(lua, 5) == 0) {
       luaL_error(lua, "Cannot serialise, excessive nesting (%d)", depth);
     }
     double highest = 0, count = 0;
@@ -60,6 +60,9 @@ void Measure(lua_State* lua, int depth, double* bytes, bool* needs_markers) {
       ++count;
       if (lua_type(lua, -2) == LUA_TNUMBER) highest = std::max(highest, lua_tonumber(lua, -2));
       *bytes += BytesOf(lua, -2);
+      lua_pushvalue(lua, -2);
+      *needs_markers |= IsLongNumber(lua) && IsOn(lua, kPrecision);
+      lua_pop(lua, 1);
       Measure(lua, depth + 1, bytes, needs_markers);
     }
     if (highest > count) *bytes += MaxArrayLength(lua, highest, count) * kNullBytes;

@@ -20,13 +20,11 @@ const std::string& Marker() {
 
 void ReserveStack(lua_State* lua) { luaL_checkstack(lua, 6, "the JSON value is nested too deeply"); }
 
-// The metatable is at `metatable`. cjson has limited the depth, but a script can raise that limit.
-void Tag(lua_State* lua, int metatable, int depth) {
-  constexpr int kMaxTagDepth = 1000;
+// The metatable is at `metatable`. The size of Lua's stack limits the depth.
+void Tag(lua_State* lua, int metatable) {
   if (!lua_istable(lua, -1)) return;
-  if (depth > kMaxTagDepth) luaL_error(lua, "Found too many nested data structures (%d)", depth);
   ReserveStack(lua);
-  for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) Tag(lua, metatable, depth + 1);
+  for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) Tag(lua, metatable);
   // The keys of objects are strings.
   lua_rawgeti(lua, -1, 1);
   const bool is_array = !lua_isnil(lua, -1);
@@ -68,7 +66,7 @@ void TagArrays(lua_State* lua) {
   lua_pushboolean(lua, 1);
   lua_setfield(lua, -2, kArrayField);
   lua_insert(lua, -2);
-  Tag(lua, lua_gettop(lua) - 1, 1);
+  Tag(lua, lua_gettop(lua) - 1);
   lua_remove(lua, -2);
 }
 
@@ -85,7 +83,9 @@ bool IsEmptyArray(lua_State* lua) {
 bool IsLongNumber(lua_State* lua) {
   if (lua_type(lua, -1) != LUA_TNUMBER) return false;
   const double number = lua_tonumber(lua, -1);
-  if (!std::isfinite(number) || (std::abs(number) < 1e14 && number == std::trunc(number))) return false;
+  if (!std::isfinite(number)) return false;
+  // A larger integer would get an exponent, even if it ends with zeros.
+  if (number == std::trunc(number) && std::abs(number) < 1e16) return std::abs(number) >= 1e14;
   return std::strtod(fmt::format("{:.14g}", number).c_str(), nullptr) != number;
 }
 
@@ -105,6 +105,10 @@ void CopyWithMarkers(lua_State* lua, bool numbers) {
   for (lua_pushnil(lua); lua_next(lua, -3) != 0; lua_rawset(lua, -4)) {
     CopyWithMarkers(lua, numbers);
     lua_pushvalue(lua, -2);
+    if (numbers && IsLongNumber(lua)) {
+      Push(lua, fmt::to_string(lua_tonumber(lua, -1)));
+      lua_remove(lua, -2);
+    }
     lua_insert(lua, -2);
   }
   lua_remove(lua, -2);

@@ -124,10 +124,14 @@ def test_the_settings_of_cjson_last_for_one_script(clients: list[resp.Client], e
 
 def test_cjson_encodes_what_it_has_decoded(clients: list[resp.Client]) -> None:
     again = "return cjson.encode(cjson.decode(ARGV[1]))"
-    for value in (1736442000123456, -2 ** 53, 1736442000.123456, 0.1 + 0.2, 5e-324, 1.7976931348623157e308, 0.5, [], {},
-                  {"tags": [], "rows": [[], {}, [1 / 3, "[]"]], "at": 1736442000123456}):
+    for value in (1736442000123456, 1736442000123400, -2 ** 53, 1736442000.123456, 0.1 + 0.2, 5e-324, 0.5, [], {},
+                  1.7976931348623157e308, {"tags": [], "rows": [[], {}, [1 / 3, "[]"]], "at": 1736442000123456}):
         assert repr(json.loads(clients[0].call("EVAL", again, 0, json.dumps(value)), object_hook=by_name)) == repr(
             json.loads(json.dumps(value), object_hook=by_name))
+    by_id = "return cjson.encode({[1736442000123476] = 1, [1736442000123477] = 2})"
+    assert json.loads(clients[0].call("EVAL", by_id, 0)) == {"1736442000123476": 1, "1736442000123477": 2}
+    deep = "cjson.decode_max_depth(2000) return #cjson.decode(ARGV[1])"
+    assert clients[0].call("EVAL", deep, 0, 1500 * "[" + 1500 * "]") == 1
     as_in_redis = "cjson.encode_number_precision(14) cjson.decode_array_with_array_mt(false) "
     assert clients[0].call("EVAL", as_in_redis + again, 0, "[[],1736442000123456]") == b"[{},1.7364420001235e+15]"
 
