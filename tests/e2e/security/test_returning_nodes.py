@@ -5,6 +5,7 @@ import os
 import pathlib
 import shutil
 import signal
+import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -399,3 +400,30 @@ def test_a_user_cannot_undo_its_revocation_on_a_node_that_has_missed_it(make_nod
             client.reply()
     late.call("CLUSTER", "SHARED-STATE", "DUMP")  # This request is decided after the other one.
     assert others[0].call("ACL", "LIST") == users
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("sharding", ["yes", "no"])
+def test_a_restarted_replica_shows_no_new_data_to_a_revoked_password(make_node: MakeNode, sharding: str) -> None:
+    nodes = clusters.form([make_node(**{**SHARED, "cluster_sharding": sharding}) for _ in range(3)], "P00")
+    await_status(nodes, state="active", voters=3)
+    primary, replica, _ = nodes
+
+    def is_refused() -> bool:
+        with contextlib.suppress(OSError), replica.client() as client:
+            login, _, value = client.pipeline([["AUTH", "app", "old"], ["READONLY"], ["GET", "key"]])
+            assert login != b"OK" or value != b"later"
+            return str(login).startswith("WRONGPASS")
+        return False
+
+    for _ in range(3):
+        primary.call("SET", "key", "earlier")
+        primary.call("ACL", "SETUSER", "app", "reset", "on", ">old", *EVERYTHING)
+        await_that(lambda: accepts(replica, "app", "old"))
+        replica.terminate()
+        primary.call("ACL", "SETUSER", "app", "<old", ">new")
+        primary.call("SET", "key", "later")
+        replica.launch()
+        deadline = time.monotonic() + 20
+        while not is_refused():  # The window is short, so there is no pause.
+            assert time.monotonic() < deadline
