@@ -41,7 +41,7 @@ absl::Status ValueLines::OnChange(const CommittedChange& change) {
       ASSIGN_OR_RETURN(const bool readable, CanRead(key.db));
       if (!readable) {
         unknown_.set(storage::KeySlot(key.db, key.name));
-      } else if (changed_.try_emplace({storage::DatabaseNumber(key.db), std::string(key.name)}, key.db).second) {
+      } else if (changed_.insert({storage::DatabaseNumber(key.db), std::string(key.name)}).second) {
         changed_bytes_ += kBytesPerKey + key.name.size();
       }
     }
@@ -56,7 +56,11 @@ absl::StatusOr<bool> ValueLines::CanRead(uint32_t db) {
     if (absl::IsCancelled(status)) return true;  // PrintChanged handles the signal.
     RETURN_IF_ERROR(status);
   }
-  return storage::IsWhole(db) == primaries_.whole().contains(storage::DatabaseNumber(db));
+  return db == IdOf(storage::DatabaseNumber(db));
+}
+
+uint32_t ValueLines::IdOf(uint32_t number) const {
+  return primaries_.whole().contains(number) ? storage::WholeId(number) : number;
 }
 
 absl::Status ValueLines::Review(LiveReader& reader) {
@@ -90,20 +94,28 @@ absl::StatusOr<bool> ValueLines::CanLoseWrites() {
                              [](const Reply& info) { return InfoField(info.text, "cluster_quorum_state") != "on"; });
 }
 
+absl::Status ValueLines::ReadAndPrintChanged() {
+  const std::vector<Key> keys(changed_.begin(), changed_.end());
+  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, SizesForRuns(primaries_, keys));
+  return ForEachRun(keys, sizes, [this](std::span<const Key> run) {
+    ASSIGN_OR_RETURN(const std::vector<KeyValue> values, ReadValues(primaries_, run));
+    for (size_t i = 0; i < run.size(); ++i) {
+      changed_.erase(run[i]);
+      RETURN_IF_ERROR(PrintRead(run[i], values[i]));
+    }
+    return absl::OkStatus();
+  });
+}
+
 absl::Status ValueLines::PrintChanged() {
   if (changed_.empty()) return absl::OkStatus();
   const absl::Status status = patience_.Retry([this]() -> absl::Status {
     RETURN_IF_ERROR(primaries_.RefreshIfDue());
-    std::vector<Key> keys;
-    keys.reserve(changed_.size());
-    for (const auto& [key, db] : changed_) keys.push_back(key);
-    ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, SizesForRuns(primaries_, keys));
-    return ForEachRun(keys, sizes, [this](std::span<const Key> run) {
-      ASSIGN_OR_RETURN(const std::vector<KeyValue> values, ReadValues(primaries_, run));
-      for (size_t i = 0; i < run.size(); ++i)
-        RETURN_IF_ERROR(PrintRead(run[i], changed_.extract(run[i]).mapped(), values[i]));
-      return absl::OkStatus();
-    });
+    const DatabaseSet whole = primaries_.whole();
+    const absl::Status printed = ReadAndPrintChanged();
+    if (printed.ok() || absl::IsUnavailable(printed) || absl::IsCancelled(printed)) return printed;
+    const bool has_changed = primaries_.Refresh().ok() && primaries_.whole() != whole;
+    return has_changed ? absl::UnavailableError("a database has become whole or sharded") : printed;
   });
   // After a signal, the last checkpoint must still be printed.
   if (!absl::IsCancelled(status) || !changed_.empty()) RETURN_IF_ERROR(status);
@@ -111,7 +123,8 @@ absl::Status ValueLines::PrintChanged() {
   return Flush();
 }
 
-absl::Status ValueLines::PrintRead(const Key& key, uint32_t db, const KeyValue& value) {
+absl::Status ValueLines::PrintRead(const Key& key, const KeyValue& value) {
+  const uint32_t db = IdOf(key.db);
   if (!value.exists()) {
     BeginValue(db, key.name);
     return EndLine(R"(,"kind":"none","expires":null,"value":null})");

@@ -7,7 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <unordered_map>
+#include <unordered_set>
 #include <utility>
 
 #include "ops/admin/base/patience.h"
@@ -39,7 +39,9 @@ class ValueLines final : public ChangeLines {
   absl::StatusOr<bool> CanLoseWrites();
   // Whether commands reach the keys of the database with this ID.
   absl::StatusOr<bool> CanRead(uint32_t db);
-  absl::Status PrintRead(const Key& key, uint32_t db, const KeyValue& value);
+  uint32_t IdOf(uint32_t number) const;
+  absl::Status ReadAndPrintChanged();
+  absl::Status PrintRead(const Key& key, const KeyValue& value);
   absl::Status PrintClear(int64_t version, std::optional<uint32_t> db, const Slots& slots);
   void BeginValue(uint32_t db, std::string_view key);
   void PutValue(const storage::RdbItem& item);
@@ -48,7 +50,7 @@ class ValueLines final : public ChangeLines {
   Patience patience_;
   int64_t version_;
   int64_t snapshot_version_ = 0;
-  std::unordered_map<Key, uint32_t, KeyHash> changed_;  // with the ID of each key's database
+  std::unordered_set<Key, KeyHash> changed_;
   size_t changed_bytes_ = 0;
   bool knows_databases_ = false;                   // CanRead has refreshed the list of whole databases in this step.
   Slots unknown_;                                  // These slots have changes whose keys cannot be named or read.

@@ -76,6 +76,18 @@ def test_a_whole_database_is_read_in_its_slot(make_cluster: Factory) -> None:
     assert {line["slot"] for line in of_type(changes, "value")} == {whole_tools.slot_of(1)}
 
 
+def test_a_running_stream_outlasts_changes_between_whole_and_sharded(make_cluster: Factory,
+                                                                     stream_changes: Factory) -> None:
+    node, = make_cluster(1, cluster_databases=4)
+    stream = stream_changes(node, "--values")
+    ids = {"whole": whole_tools.WHOLE + 1, "sharded": 1}
+    for turn, (before, placement) in enumerate(3 * [("sharded", "whole"), ("whole", "sharded")]):
+        whole_tools.write(node, ids[before], "DEL job", "SET other 1", "DEL other")
+        admin("database", at(node), 1, placement)
+        whole_tools.write(node, ids[placement], "SET job %d" % turn)
+        stream.await_lines(lambda lines: table(lines) == {(1, "job"): str(turn)})
+
+
 @pytest.mark.parametrize("mode, expected", [("memory", {"unknown-value"}), ("quorum", set())])
 def test_a_failover_repeats_the_values_only_if_it_can_lose_writes(make_node: Factory, mode: str,
                                                                   expected: set[str]) -> None:
