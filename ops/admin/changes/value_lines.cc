@@ -112,7 +112,7 @@ absl::Status ValueLines::PrintChanged() {
   const absl::Status status = patience_.Retry([this]() -> absl::Status {
     RETURN_IF_ERROR(primaries_.RefreshIfDue());
     const DatabaseSet whole = primaries_.whole();
-    const absl::Status printed = ReadAndPrintChanged();
+    absl::Status printed = ReadAndPrintChanged();
     if (printed.ok() || absl::IsUnavailable(printed) || absl::IsCancelled(printed)) return printed;
     const bool has_changed = primaries_.Refresh().ok() && primaries_.whole() != whole;
     return has_changed ? absl::UnavailableError("a database has become whole or sharded") : printed;
