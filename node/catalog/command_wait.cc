@@ -44,10 +44,9 @@ bool IsSharedChange(const Config& config, const CommandSpec& spec, Args argv) {
 }
 
 // A restarted replica can receive new data before it learns that a password has been revoked.
-bool OpensReadsOnReplica(Node& node, std::string_view command, Args argv) {
+bool LogsInOnReplica(Node& node, std::string_view command, Args argv) {
   const bus::TopologyPtr topology = node.topology();
   if (topology == nullptr || topology->me().primary) return false;
-  if (!topology->unsharded) return command == "readonly";
   return command == "hello" || (command == "auth" && argv[1] != kMemberUser);
 }
 
@@ -61,7 +60,7 @@ bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv) {
   if ((spec.flags & kFlagAsksOwners) != 0) return Sharded(*config);
   const CatalogReport report = catalog.report();
   if (report.blocked || report.locked) return false;
-  if (report.active) return OpensReadsOnReplica(node, spec.name, argv);
+  if (report.active) return LogsInOnReplica(node, spec.name, argv);
   return IsSharedChange(*config, spec, argv) || IsFailingLogin(node, spec.name, argv);
 }
 

@@ -32,10 +32,10 @@ void TrackReads(const Call& call, ShardHost& host) {
 
 // An error that a script returns is its own result. One that has stopped it names the script or its memory limit.
 bool HasLackedMemory(const CommandSpec& spec, std::string_view reply) {
-  if (!reply.starts_with('-')) return false;
   if (!RunsScript(spec)) return reply.starts_with("-OOM ");
   const auto has = [reply](std::string_view text) { return reply.find(text) != std::string_view::npos; };
-  return has("OOM ") && (has(" script: ") || has("script-memory-limit"));
+  const bool names_memory = reply.starts_with("-OOM ") || (reply.starts_with("-INDOUBT ") && has(": OOM "));
+  return names_memory && (has(" script: ") || has("script-memory-limit"));
 }
 
 // Makes the open records of these storage shards survive a crash or failover together.

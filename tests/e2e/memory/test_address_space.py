@@ -87,8 +87,8 @@ def test_a_transaction_writes_nothing_after_a_write_that_lacked_memory(alone: Ma
         copy, deletion, size = last_reply(node, ["MULTI"], copying, ["DEL", "source"], ["SCARD", "source"], ["EXEC"])
         assert_refused(copy)
         assert "an earlier command of this transaction" in str(deletion) and size == SIZE // MIB
-        own_error = ["EVAL", "return redis.error_reply('OOM quota')", 0]
-        assert last_reply(node, ["MULTI"], own_error, ["DEL", "source"], ["EXEC"])[1] == 1
+        own_errors = [["EVAL", body, 0] for body in ("return redis.error_reply('OOM quota')", "error('ROOM is full')")]
+        assert last_reply(node, ["MULTI"], *own_errors, ["DEL", "source"], ["EXEC"])[-1] == 1
 
 
 @pytest.mark.parametrize("appendonly", ["no", "yes"])

@@ -411,7 +411,8 @@ def test_a_restarted_replica_shows_no_new_data_to_a_revoked_password(make_node: 
 
     def is_refused() -> bool:
         with contextlib.suppress(OSError), replica.client() as client:
-            login, _, value = client.pipeline([["AUTH", "app", "old"], ["READONLY"], ["GET", "key"]])
+            login, *_, value = client.pipeline([["AUTH", "app", "old"], ["MULTI"], ["READONLY"], ["EXEC"],
+                                                ["GET", "key"]])
             assert login != b"OK" or value != b"later"
             return str(login).startswith("WRONGPASS")
         return False
