@@ -296,6 +296,7 @@ TEST(SettleTime, InTheSecondInWhichTheLogEndedTheFileSystemKnowsMore) {
       ServedData data(With(&fs, true, 1));
       Fill(&data, "logged");
     }
+    Unlist(&fs);
     // Its last record is the one that began its reign.
     Put(&fs, dump);
     const auto reader =
