@@ -227,7 +227,9 @@ void QuorumFailover::OnMessage(const Node& from, const proto::Resignation& messa
     leaving_ = message.leaving() && std::ranges::count(stopped_, from.id()) == 0 ? from.id() : NodeId();
   } else if (quorum::Leader* const leader = group_->leader(); leader != nullptr && !freezing()) {
     leader->in_sync().Invite(from.id());
-    if (std::ranges::count(leader->in_sync().good_replicas(), from.id()) != 0) BeginFreeze(from);
+    // The leader's set follows a removal only when that has been saved.
+    const bool is_member = std::ranges::count(configuration->members, from.id(), &quorum::Member::node) != 0;
+    if (is_member && std::ranges::count(leader->in_sync().good_replicas(), from.id()) != 0) BeginFreeze(from);
   }
 }
 
