@@ -61,7 +61,7 @@ SEARCHES = {
     "give-up": Search("GIVE_UP=1 WRITES=2 CHANGES=2"),
     "unsynced": Search("", model="unsynced.pml"),
     **{"unsynced-without-" + rule.lower(): Search("", rule, "unsynced.pml")
-       for rule in "WRITTEN MARKED BOOT RENEWED CLOSED EVERY BEST".split()},
+       for rule in "WRITTEN MARKED BOOT RENEWED CLOSED EVERY BEST KEPT CLEAN NEWEST CONSENT".split()},
     **_without("MEMORY=1 WRITES=1", "VOLATILE"),
     **_without("SWITCH=1 WRITES=1 CHANGES=1", "DELETE FLUSH"),
     **_without("EXTEND=1 WRITES=1", "FETCHED"),

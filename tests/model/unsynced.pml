@@ -3,7 +3,7 @@
  *
  * A copy holds a set of writes in its process, in the kernel and on its disk. No write that a client has seen may be
  * missing after an election. A restart may lose writes only if no member still has them all, and only those that no
- * running node has. */
+ * running node has. A snapshot may replace only writes that its node had when it stopped. */
 
 /* -DOFF=NAME removes one rule. */
 #define WRITTEN 1  /* a copy confirms only what it has written to the kernel */
@@ -13,6 +13,10 @@
 #define CLOSED  5  /* the mark is closed or removed only after a sync */
 #define EVERY   6  /* a shard restarts only when every member has reported its loss */
 #define BEST    7  /* the new primary first fetches every log that a running node has */
+#define KEPT    8  /* a primary that continues from a member that is never promoted first fetches all its logs */
+#define CLEAN   9  /* an operator's snapshot replaces the shard's data only after a clean stop */
+#define NEWEST  10 /* its node must be the primary of the newest configuration */
+#define CONSENT 11 /* or that primary must have restarted with no write beyond the replaced AOF */
 #ifndef OFF
 #define OFF 0
 #endif
@@ -29,11 +33,14 @@ bool running[2] = true, unsynced[2];
 bool listed[2] = true;  /* the configuration names the node */
 bool same_id[2] = true; /* its stored ID is the one in the configuration */
 byte primary, issued, seen;
+byte named;             /* the primary of the newest configuration, which need not be running */
 
 #define MEMBER(n) (listed[n] && same_id[n])
 #define CONFIRMS(n) (!unsynced[n] -> disk[n] : (ON(WRITTEN) -> kernel[n] : process[n]))
 #define MAY_CLOSE (!ON(CLOSED) || disk[me] == process[me])
+#define CONSENTS (running[other] && MEMBER(other) && (!ON(CONSENT) || IN(process[other], kernel[me])))
 
+inline lead() { primary = me; named = me; listed[me] = true; same_id[me] = true }
 inline end_process() { running[me] = false; unsynced[me] = false; process[me] = 0; primary = (primary == me -> NOBODY : primary) }
 
 /* Each write has a log of its own. */
@@ -66,13 +73,23 @@ active [2] proctype copy() {
   :: d_step { primary == me && listed[other] -> listed[other] = false; printf("%d removes %d\n", me, other) }
   :: d_step { primary == me && running[other] && CONFIRMS(other) == process[me] -> listed[other] = true;
        same_id[other] = true; printf("%d adds %d\n", me, other) }
-  :: d_step { running[me] && primary != me && MEMBER(me) -> primary = me; printf("%d is elected\n", me);
+  :: d_step { running[me] && primary != me && MEMBER(me) -> primary = me; named = me; printf("%d is elected\n", me);
        assert(IN(seen, process[me])) }
   :: d_step { running[me] && !MEMBER(me) && (!listed[other] || (running[other] -> !same_id[other] : !ON(EVERY))) ->
        printf("%d restarts the shard\n", me);
        assert(!MEMBER(other) || !IN(seen, kernel[other]));
        process[me] = process[me] | process[other] & (ON(BEST) -> 3 : 1); kernel[me] = process[me]; disk[me] = process[me];
        assert(IN(seen & process[other], process[me]));
-       seen = seen & process[me]; primary = me; listed[me] = true; same_id[me] = true; listed[other] = false }
+       seen = seen & process[me]; lead(); listed[other] = false }
+  :: d_step { running[me] && named == me && !MEMBER(me) && running[other] && MEMBER(other) ->
+       printf("%d continues from %d\n", me, other);
+       process[me] = process[other] & (ON(KEPT) -> 3 : 1); kernel[me] = process[me]; disk[me] = process[me];
+       assert(IN(seen, process[me]));
+       lead() }
+  :: d_step { !running[me] && (!ON(CLEAN) || mark[me] == none) && primary == NOBODY &&
+       (named == me -> MEMBER(me) : !ON(NEWEST) || CONSENTS) ->
+       printf("%d restores a snapshot\n", me);
+       assert(IN(seen, kernel[me]));
+       running[me] = true; mark[me] = none; kernel[me] = 0; disk[me] = 0; seen = 0; lead(); listed[other] = false }
   od
 }
