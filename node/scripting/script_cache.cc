@@ -91,7 +91,7 @@ absl::StatusOr<const Routine*> ScriptCache::BySource(std::string_view source, bo
   std::shared_ptr<Script> script = sources_->Add(source, stays);
   if (script == nullptr) {
     return absl::ResourceExhaustedError(
-        "OOM loaded scripts take 256 MiB: pass what varies as arguments, and SCRIPT FLUSH");
+        "OOM loaded scripts have reached their limit: pass what varies as arguments, and SCRIPT FLUSH");
   }
   return Keep(std::move(script), *std::move(compiled));
 }

@@ -46,6 +46,13 @@ bool SuggestsNoEffect(std::string_view reply) {
   return std::ranges::any_of(kCodes, [reply](std::string_view code) { return reply.starts_with(code); });
 }
 
+// Scripts can add data beyond maxmemory. That must end if the limit is there to keep the kernel from killing the node.
+bool OutgrowsContainer(const Config& config, const ShardSet& shards) {
+  // Within this margin, scripts that take jobs from the queues of a full node still run.
+  constexpr uint64_t kMarginDivisor = 16;
+  return config.maxmemory_derived() && shards.counted_bytes() > config.maxmemory + config.maxmemory / kMarginDivisor;
+}
+
 }  // namespace
 
 AclAnswer CheckScriptCommand(const CommandInfos& commands, const User* user, Args command, uint32_t db) {
@@ -181,6 +188,7 @@ bool ScriptRun::AcceptsWrites(const CommandSpec& spec, ShardHost& host, ReplyWri
 
 bool ScriptRun::MayBeginToWrite(const CommandSpec& spec, ReplyWriter* reply) {
   const Executor::Unit& unit = env_.executor->unit();
+  if (OutgrowsContainer(*call_.config, shards_)) return Refuse(reply, kOutOfMemory);
   // The other commands of the transaction write in any case.
   if (call_.caller.queued && unit.admits_writes) return true;
   if (!JoinAll(reply)) return false;

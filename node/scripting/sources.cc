@@ -1,15 +1,20 @@
 #include "node/scripting/sources.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "node/acl/digest.h"
 #include "node/scripting/source.h"
+#include "node/util/available_memory.h"
 
 namespace skein::node {
 namespace {
 
 // With its digest and its places in tables.
 size_t SourceBytes(std::string_view source) { return source.size() + 256; }
+
+// Even a full node accepts scripts, so they must fit into what its maxmemory leaves free.
+size_t WithinMemory(size_t limit) { return std::min(limit, SystemMemory() / 16); }
 
 }  // namespace
 
@@ -27,8 +32,9 @@ std::shared_ptr<Script> ScriptSources::Add(std::string_view source, bool stays) 
   if (std::shared_ptr<Script> known = stays ? nullptr : Find(digest)) return known;
   auto script = std::make_shared<Script>(std::move(digest), source);
   const size_t size = SourceBytes(source);
+  const size_t limit = WithinMemory(stays ? kMaxBytes : kMaxPassingBytes);
   const storage::MutexLock lock(&mutex_);
-  const bool full = stays && bytes() - passing_bytes_ - spared_bytes_ + size > kMaxBytes;
+  const bool full = stays && bytes() - passing_bytes_ - spared_bytes_ + size > limit;
   if (const auto found = by_digest_.find(script->digest); found != by_digest_.end()) {
     if (stays && !full) {
       passing_bytes_ -= size * std::erase(passing_, found->second);
@@ -39,7 +45,7 @@ std::shared_ptr<Script> ScriptSources::Add(std::string_view source, bool stays) 
   if (full) return nullptr;
   if (!stays) {
     passing_bytes_ += size;
-    while (!passing_.empty() && (passing_.size() >= kMaxPassing || passing_bytes_ > kMaxPassingBytes)) Evict();
+    while (!passing_.empty() && (passing_.size() >= kMaxPassing || passing_bytes_ > limit)) Evict();
     passing_.push_back(script);
   }
   bytes_ += size;
@@ -58,7 +64,7 @@ void ScriptSources::Evict() {
   if (!script->supplied.exchange(false)) return Drop(*script);
   spared_bytes_ += SourceBytes(script->source);
   spared_.push_back(std::move(script));
-  for (; spared_bytes_ > kMaxPassingBytes; spared_.pop_front()) {
+  for (; spared_bytes_ > WithinMemory(kMaxPassingBytes); spared_.pop_front()) {
     const std::shared_ptr<Script> oldest = spared_.front();
     if (oldest->supplied.exchange(false)) {
       spared_.push_back(oldest);

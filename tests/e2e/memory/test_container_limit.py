@@ -118,6 +118,33 @@ def test_a_script_whose_writes_fit_is_not_stopped(make_node: MakeNode) -> None:
     assert node.call("DBSIZE") == 500
 
 
+@pytest.mark.parametrize("script", [
+    "redis.call('DEL', KEYS[1]) redis.call('RPUSH', KEYS[2], ARGV[1])",
+    "#!lua flags=allow-oom\nredis.call('DEL', KEYS[1]) redis.call('RPUSH', KEYS[2], ARGV[1])"], ids=["plain", "allow-oom"])
+def test_scripts_that_may_exceed_maxmemory_stop_near_it(make_node: MakeNode, script: str) -> None:
+    node = contained(make_node, 128)
+    with node.client() as client:
+        replies = [client.pipeline([["EVAL", script, 2, "job", "list", os.urandom(100_000)]])[0] for _ in range(800)]
+    assert {reply.code for reply in replies if reply is not None} == {"OOM"}
+    assert 250 < node.call("LLEN", "list") == replies.count(None) < 380
+    assert node.call("EVAL", "return redis.call('LLEN', KEYS[1])", 1, "list") == replies.count(None)
+    node.call("DEL", "list")
+    await_that(lambda: int(node.info("memory")["used_memory_dataset"]) < MIB)
+    node.call("EVAL", script, 2, "job", "list", 1)
+
+
+def test_cached_scripts_take_a_small_part_of_the_limit(make_node: MakeNode) -> None:
+    node = contained(make_node, 128)
+    sources = ["return 1 --%d%s" % (number, "x" * 100_000) for number in range(400)]
+    with node.client() as client:
+        replies = [client.pipeline([["SCRIPT", "LOAD", source]])[0] for source in sources]
+        assert all(client.call("EVAL", source, 0) == 1 for source in sources)
+    refused = [reply.code for reply in replies if isinstance(reply, resp.Error)]
+    assert set(refused) == {"OOM"} and 70 < len(sources) - len(refused) < 90
+    assert node.call("SCRIPT", "LOAD", sources[0]) == replies[0]
+    assert int(node.info("memory")["used_memory_scripts"]) <= 16 * MIB
+
+
 def test_files_on_a_tmpfs_count_against_the_limit(make_node: MakeNode) -> None:
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         assert maxmemory(contained(make_node, 1024, dir=folder, save="3600 1")) == 192 * MIB
