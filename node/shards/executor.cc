@@ -313,7 +313,11 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
                       .probes = false});
     points.back().SetOnlyLogs(work.slot);
   }
-  for (LogPoint& point : points) point.only_logs = !unit_.unlogged;
+  for (LogPoint& point : points) {
+    point.only_logs = !unit_.unlogged;
+    // A replaced primary redirects a read, and the client would publish again.
+    point.write |= unit_.unlogged && point.fenced;
+  }
   unit_.hosts.clear();
   unit_.timed.reset();
   return points;
@@ -347,7 +351,7 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   meter_->Show(spec, call.caller, call.argv);
   const bool writes = (spec.flags & kFlagWrite) != 0;
   unit_.written = unit_.written || writes;
-  unit_.unlogged |= (spec.flags & (kFlagPubsub | kFlagAdmin)) != 0;
+  unit_.unlogged |= info.publishes || (unit_.may_write && (spec.flags & (kFlagPubsub | kFlagAdmin)) != 0);
   const uint64_t began = ReadCycles();
   if (writes && unit_.lacks_memory) [[unlikely]] {
     call.reply->Error("OOM an earlier command of this transaction lacked memory, so this write has not run");

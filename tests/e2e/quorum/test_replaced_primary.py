@@ -94,17 +94,18 @@ def test_the_writes_of_a_frozen_primary_are_redirected(network: Network) -> None
     assert replica.call("GET", "b") == b"0"
 
 
-def test_a_dropped_write_that_has_published_is_not_redirected(network: Network) -> None:
+@pytest.mark.parametrize("command", ["INCR", "GET"])
+def test_a_transaction_or_script_that_has_published_is_not_redirected(network: Network, command: str) -> None:
     primary, replica, voter = form(network.make_node, 1, 1, 1, write_commit="in-sync", **QUORUM_TIMEOUT_ONLY)
     with primary.client() as transaction, primary.client() as script:
         for client in transaction, script:
             client.call("SET", "b", 0)
-        assert transaction.pipeline([["MULTI"], ["INCR", "b"], ["PUBLISH", "news", 1]])[-1] == b"QUEUED"
+        assert transaction.pipeline([["MULTI"], [command, "b"], ["PUBLISH", "news", 1]])[-1] == b"QUEUED"
         primary.freeze()
         network.separate([primary], [replica, voter])
         await_writable(replica)
         transaction.send("EXEC")
-        script.send("EVAL", "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'news', 1)", 1, "b")
+        script.send("EVAL", "redis.call('%s', KEYS[1]) redis.call('PUBLISH', 'news', 1)" % command, 1, "b")
         primary.process.send_signal(signal.SIGCONT)
         await_that(lambda: primary.info("commandstats").get("cmdstat_publish", "").startswith("calls=2,"))
         network.heal()
