@@ -1,7 +1,9 @@
 // skein-admin compare.
 #include <algorithm>
+#include <numeric>
 #include <optional>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "fmt/format.h"
@@ -51,7 +53,8 @@ class Comparison {
   }
 
   absl::Status Report() const {
-    output_.Say(fmt::format("{} equal, {} different{}{}.", Count(equal_, "key"), different_,
+    const uint64_t equal = std::reduce(equal_by_slot_.begin(), equal_by_slot_.end());
+    output_.Say(fmt::format("{} equal, {} different{}{}.", Count(equal, "key"), different_.size(),
                             unverified_ != 0 ? fmt::format(", {} unverified", unverified_) : "",
                             has_stopped() ? "; the comparison has stopped there" : ""));
     if (unverified_ != 0) {
@@ -61,12 +64,12 @@ class Comparison {
                       Count(unverified_, "key"), unverified_example_));
     }
     output_.Result(Json::Object()
-                       .Set("equal", equal_)
-                       .Set("different", different_)
+                       .Set("equal", equal)
+                       .Set("different", different_.size())
                        .Set("unverified", unverified_)
                        .Set("complete", !has_stopped())
                        .Set("differences", differences_));
-    return different_ == 0 && unverified_ == 0 ? absl::OkStatus() : AlreadyReported();
+    return different_.empty() && unverified_ == 0 ? absl::OkStatus() : AlreadyReported();
   }
 
  private:
@@ -81,7 +84,7 @@ class Comparison {
     bool copy_has_changed = false;
   };
 
-  bool has_stopped() const { return different_ >= kMaxDifferences; }
+  bool has_stopped() const { return different_.size() >= kMaxDifferences; }
   absl::Status Pause() const {
     return Sleep(std::chrono::ceil<std::chrono::milliseconds>(next_review_ - Clock::now()));
   }
@@ -93,7 +96,9 @@ class Comparison {
     RETURN_IF_ERROR(target_.RefreshIfDue());
     // SCAN can miss the keys of a slot that moves, and its cursor is void after a failover.
     if (const SlotChanges changes = servers.TakeChanges(); scan_) {
-      const Slots again = (changes.moved | changes.lost | servers.unsettled()) & scanning_;
+      const Slots changed = changes.moved | changes.lost;
+      const Slots again = servers.HasWholeDatabaseIn(changed) ? scanning_ : (changed | servers.unsettled()) & scanning_;
+      if (side == Side::kSource && again.any()) Forget(again);
       scan_->Drop(again);
       scanning_ &= ~again;
       unscanned_ |= again;
@@ -116,8 +121,21 @@ class Comparison {
     if (side == Side::kTarget) RETURN_IF_ERROR(DropKeysOfSource());
     RETURN_IF_ERROR(Compare(&batch_));
     output_.Progress(side == Side::kSource ? "comparing keys" : "looking for extra keys", scan_->seen(),
-                     std::max(scan_->seen(), scan_->total()), fmt::format("{} different", different_));
+                     std::max(scan_->seen(), scan_->total()), fmt::format("{} different", different_.size()));
     return absl::OkStatus();
+  }
+
+  // The keys of these slots will be listed again, and must not count twice.
+  void Forget(const Slots& slots) {
+    for (size_t slot = 0; slot < slots.size(); ++slot) {
+      if (slots[slot]) equal_by_slot_[slot] = 0;
+    }
+    std::erase_if(batch_, [&](const Key& key) { return slots[key.slot()]; });
+    std::vector<Key> undecided;
+    for (const auto& [key, suspect] : suspects_) {
+      if (slots[key.slot()]) undecided.push_back(key);
+    }
+    for (const Key& key : undecided) Dismiss(key);
   }
 
   absl::Status DropKeysOfSource() {
@@ -200,7 +218,7 @@ class Comparison {
   }
 
   void NoteEqual(const Key& key, const KeyValue& value) {
-    equal_ += value.exists() ? 1 : 0;
+    equal_by_slot_[key.slot()] += value.exists() ? 1 : 0;
     Dismiss(key);
   }
 
@@ -209,8 +227,7 @@ class Comparison {
   }
 
   void NoteDifference(const Key& key, std::string_view how) {
-    if (has_stopped()) return;
-    ++different_;
+    if (has_stopped() || !different_.insert(key).second) return;
     output_.Say(fmt::format("{} is {} in the target.", key.Text(), how));
     differences_.Add(Json::Object().Set("db", key.db).Set("key", key.name).Set("difference", how));
   }
@@ -224,7 +241,9 @@ class Comparison {
   std::unordered_map<Key, Suspect, KeyHash> suspects_;
   size_t suspect_bytes_ = 0;
   Clock::time_point next_review_;
-  uint64_t equal_ = 0, different_ = 0, unverified_ = 0;
+  std::vector<uint64_t> equal_by_slot_ = std::vector<uint64_t>(storage::kSlots);
+  std::unordered_set<Key, KeyHash> different_;
+  uint64_t unverified_ = 0;
   std::string unverified_example_;
   Json differences_ = Json::Array();
 };

@@ -1,16 +1,21 @@
 """skein-admin compare."""
 
 import concurrent.futures
+import json
+import signal
+import subprocess
 
 import pytest
 
 from conftest import skein_only
-from support import clusters
+from support import clusters, harness, migrations
 from support.admin_tool import Factory, admin, admin_json, at
 from support.followers import standalone
 from support.migrations import Appender
 from support.standbys import KEY, single_nodes
 from support.typed_keys import call_all
+from support.waits import await_that
+from support.whole_tools import WHOLE, make_whole, slot_of
 
 pytestmark = [skein_only, pytest.mark.slow]
 WRITES = [["SET", "{b}text", 1], ["HSET", "{b}hash", "a", 1, "b", 2], ["RPUSH", "{a}list", 1, 2], ["SADD", "{a}set", 1],
@@ -34,6 +39,23 @@ def test_every_kind_of_difference_is_named(make_node: Factory) -> None:
     assert result["equal"] == 2503 and result["complete"]
     admin("compare", at(source), at(first), "--match", "{b}1*")
     assert "same cluster" in admin("compare", at(first), at(second), code=2)
+
+
+def test_a_whole_database_migrates_during_the_comparison(make_cluster: Factory, make_node: Factory) -> None:
+    (first, second), target, count = make_cluster(2), standalone(make_node), 30_000
+    make_whole(first, 1)
+    for node, database in (second, WHOLE + 1), (target, 1):
+        call_all(node, [["SELECT", database], *(["SET", index, 1] for index in range(count))])
+    command = [harness.admin_binary(), "compare", at(first), at(target), "--json", "--retry-for", "10"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as tool:
+        try:
+            await_that(lambda: int(target.info("stats")["keyspace_hits"]) > 2000)
+            tool.send_signal(signal.SIGSTOP)
+            migrations.move(second, first, slot_of(1), slot_of(1))
+        finally:
+            tool.send_signal(signal.SIGCONT)
+        result = json.loads(tool.communicate()[0])
+    assert (tool.returncode, result["equal"]) == (0, count)
 
 
 def test_it_stops_after_many_differences(make_node: Factory) -> None:
