@@ -227,9 +227,7 @@ void QuorumFailover::OnMessage(const Node& from, const proto::Resignation& messa
     leaving_ = message.leaving() && std::ranges::count(stopped_, from.id()) == 0 ? from.id() : NodeId();
   } else if (quorum::Leader* const leader = group_->leader(); leader != nullptr && !freezing()) {
     leader->in_sync().Invite(from.id());
-    // The leader's set follows a removal only when that has been saved.
-    const bool is_member = std::ranges::count(configuration->members, from.id(), &quorum::Member::node) != 0;
-    if (is_member && std::ranges::count(leader->in_sync().good_replicas(), from.id()) != 0) BeginFreeze(from);
+    if (std::ranges::count(leader->in_sync().good_replicas(), from.id()) != 0) BeginFreeze(from);
   }
 }
 
@@ -285,9 +283,12 @@ void QuorumFailover::TendFreeze() {
   const bool leads = leader != nullptr && leader->saved().term == freeze_.term;
   liveness_->Watch(freeze_.successor);
   const bool silent = leads && successor != nullptr && liveness_->ResponseOf(*successor) == quorum::Response::kNone;
+  // Its removal may already have been proposed when the freeze began.
+  const bool removed =
+      leads && std::ranges::count(leader->saved().members, freeze_.successor, &quorum::Member::node) == 0;
   // Without a link it is stopping too, for example: when all nodes do, none waits for another.
   if (own_->slots().claimed().none() || clock_.now() >= freeze_.until_ms || successor == nullptr ||
-      successor->link() == 0 || silent || (leader != nullptr && !leads) || !group_->governed()) {
+      successor->link() == 0 || silent || removed || (leader != nullptr && !leads) || !group_->governed()) {
     if (leads) out_->Note(EventKind::kRole, "commands resume: no replica has taken over");
     out_->Add(FreezeWritesEffect{0});
     freeze_ = {};

@@ -175,7 +175,7 @@ void World::Deliver(int n, const bus::SendEffect& send) {
     h.generation = link.generation;
     h.data = plant == Plant::kNone ? send.message : Tampered(send.message);
     if (on_send) h.data = on_send(n, to, send.message);
-    wheel_.Add(at, std::move(h));
+    if (h.data != nullptr) wheel_.Add(at, std::move(h));
   }
 }
 

@@ -54,7 +54,7 @@ void QuorumPlane::Start(int n, const proto::NodeState* state) {
   nodes_[n].loaded = std::make_shared<const bus::LoadedCopy>(DescribeLoaded(nodes_[n]));
   nodes_[n].machine =
       std::make_unique<role::RoleMachine>(begins != bus::Begins::kPrimary, begins == bus::Begins::kPrimaryWithReplicas);
-  KeepPromise(n);
+  if (lease_plant_ != LeasePlant::kForgetsPromise) KeepPromise(n);
 }
 
 void QuorumPlane::Promote(int n, const bus::PromoteEffect& effect) {
@@ -65,7 +65,10 @@ void QuorumPlane::Promote(int n, const bus::PromoteEffect& effect) {
 
 void QuorumPlane::Handle(int n, const role::Event& event) {
   const Copy copy(&nodes_[n]);
-  role::Step step{world_.clock(n), {world_.node_timeout_ms()}, &copy, nodes_[n].promise->until_ms()};
+  role::Step step{world_.clock(n),
+                  {world_.node_timeout_ms()},
+                  &copy,
+                  nodes_[n].early_deadline.value_or(nodes_[n].promise->until_ms())};
   nodes_[n].machine->Handle(event, step);
   for (const role::Effect& effect : step.effects) Do(n, effect);
 }
@@ -73,11 +76,9 @@ void QuorumPlane::Handle(int n, const role::Event& event) {
 void QuorumPlane::Do(int n, const role::Effect& effect) {
   Node& node = nodes_[n];
   if (const auto* detach = std::get_if<role::Detach>(&effect)) {
-    Follow(n, {});
-    node.inquiries.clear();
-    if (detach->new_primary) node.heard_ms = -1;
-    for (Log& log : node.logs) log.confirmed &= !detach->new_primary;
-    node.events.emplace(world_.now(), role::Detached{detach->turn});
+    if (lease_plant_ == LeasePlant::kEarlyDeadline) node.early_deadline = node.promise->until_ms();
+    if (closing_ms_ == 0) return CloseFlows(n, *detach);
+    node.closing.emplace(world_.now() + closing_ms_, *detach);
   } else if (const auto* connect = std::get_if<role::Connect>(&effect)) {
     Follow(n, connect->primary);
   } else if (const auto* ask = std::get_if<role::Ask>(&effect)) {
@@ -113,9 +114,19 @@ void QuorumPlane::Do(int n, const role::Effect& effect) {
   }
 }
 
+void QuorumPlane::CloseFlows(int n, const role::Detach& detach) {
+  Node& node = nodes_[n];
+  Follow(n, {});
+  node.inquiries.clear();
+  if (detach.new_primary) node.heard_ms = -1;
+  for (Log& log : node.logs) log.confirmed &= !detach.new_primary;
+  node.events.emplace(world_.now(), role::Detached{detach.turn});
+}
+
 void QuorumPlane::StepRole(int n) {
   constexpr int64_t kRoleTickMs = 100;
   Node& node = nodes_[n];
+  if (node.closing && node.closing->first <= world_.now()) CloseFlows(n, std::exchange(node.closing, {})->second);
   while (!node.events.empty() && node.events.begin()->first <= world_.now())
     Handle(n, node.events.extract(node.events.begin()).mapped());
   for (const uint64_t epoch : std::exchange(node.opened, {})) world_.Opened(n, epoch);

@@ -291,7 +291,9 @@ void QuorumPlane::GiveLeasePromise(int n) {
 }
 
 void QuorumPlane::KeepPromise(int n) {
-  if (leases_ && plant_ != QuorumPlant::kNoPromise) nodes_[n].promise->Give(world_.clock(n));
+  constexpr int64_t kPromiseMs = 100;
+  if (leases_ && plant_ != QuorumPlant::kNoPromise)
+    nodes_[n].promise->Give(world_.clock(n) + (lease_stretch_ - 1) * kPromiseMs);
 }
 
 void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {

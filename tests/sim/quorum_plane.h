@@ -85,6 +85,10 @@ class QuorumPlane final : public DataPlane {
     leases_ = true;
     lease_plant_ = plant;
   }
+  // Leases and promises last so many times as long, which lets a node restart within one. Call it before any read.
+  void StretchLeases(int factor) { lease_stretch_ = factor; }
+  // From now on, a replica's flows keep running for so long after it has begun to close them.
+  void DelayClosing(int64_t ms) { closing_ms_ = ms; }
   // Whether a read needs no probe. Also renews the lease.
   bool CheckLease(int n);
   bool Probed(int n, uint64_t probe) const;
@@ -175,6 +179,8 @@ class QuorumPlane final : public DataPlane {
     std::array<std::unique_ptr<Receiver>, kStorageShards> receivers;  // null unless it follows or fetches
     int64_t heard_ms = -1;
     std::unique_ptr<bus::LeasePromise> promise = std::make_unique<bus::LeasePromise>();
+    std::optional<int64_t> early_deadline;                    // only for a plant
+    std::optional<std::pair<int64_t, role::Detach>> closing;  // when its flows will be closed
     // As a primary.
     uint64_t lease_checked = 0;  // only for a plant
     std::unique_ptr<bus::ReadLease> lease = std::make_unique<bus::ReadLease>();
@@ -203,7 +209,7 @@ class QuorumPlane final : public DataPlane {
   void OnAnswer(int n, uint64_t probe, bool promise, Progress* progress) const;
   void KeepPromise(int n);
   void Sync(int n, Log* log);
-  uint64_t ClockNanos(int n) const { return static_cast<uint64_t>(world_.clock(n)) * 1'000'000; }
+  uint64_t ClockNanos(int n) const { return static_cast<uint64_t>(world_.clock(n)) * 1'000'000 / lease_stretch_; }
   uint64_t NextProbe(int n) { return nodes_[n].probe = nodes_[n].lease->NextProbe(ClockNanos(n)); }
   bool AsksForPromise(int n) const { return leases_ && nodes_[n].lease->AsksForPromise(nodes_[n].probe); }
 
@@ -221,6 +227,7 @@ class QuorumPlane final : public DataPlane {
   class Copy;
   void Handle(int n, const role::Event& event);
   void Do(int n, const role::Effect& effect);
+  void CloseFlows(int n, const role::Detach& detach);
   void StepRole(int n);
   bool Reaches(int n, int peer, int shard) const;
   // Returns whether the peer has answered.
@@ -234,6 +241,8 @@ class QuorumPlane final : public DataPlane {
   uint64_t full_syncs_ = 0, truncations_ = 0;
   bool keeps_backlogs_ = false, leases_ = false;
   LeasePlant lease_plant_ = LeasePlant::kNone;
+  int lease_stretch_ = 1;
+  int64_t closing_ms_ = 0;
   int lost_backlog_ = -1;  // see LoseBacklog
 };
 

@@ -46,14 +46,16 @@ enum class QuorumPlant : uint8_t {
 // seldom hit, so read_lease_test.cc has a scenario for it.
 enum class LeasePlant : uint8_t {
   kNone,
-  kNoBusPromise,  // a node keeps no promise that the bus has given or assumed
-  kAnyAnswer,     // an answer without a promise gives a lease
-  kFromAnswer,    // the lease counts from the arrival of the answer
-  kAnyCopy,       // the promise of one awaited copy is enough
-  kSkipsJoining,  // a new member does not count until the primary knows that it is one
-  kSkipsSilent,   // a silent member stops counting before its removal is saved
-  kNoMargin,      // the lease is as long as the promise
-  kStaleClock,    // the lease is checked with a clock reading from before the request
+  kNoBusPromise,    // a node keeps no promise that the bus has given or assumed
+  kAnyAnswer,       // an answer without a promise gives a lease
+  kFromAnswer,      // the lease counts from the arrival of the answer
+  kAnyCopy,         // the promise of one awaited copy is enough
+  kSkipsJoining,    // a new member does not count until the primary knows that it is one
+  kSkipsSilent,     // a silent member stops counting before its removal is saved
+  kNoMargin,        // the lease is as long as the promise
+  kEarlyDeadline,   // a winner reads the end of its promise before its flows are closed
+  kForgetsPromise,  // a restarted node assumes no promise
+  kStaleClock,      // the lease is checked with a clock reading from before the request
 };
 const char* Name(QuorumPlant plant);
 

@@ -16,8 +16,9 @@ constexpr bus::FailoverCommand kTakeover{bus::FailoverKind::kTakeover, /*accept_
 // Three shards with two replicas each. No message, disk or loop takes more than a millisecond.
 class Shard {
  public:
-  Shard(QuorumPlant plant, LeasePlant lease_plant) : cluster(/*seed=*/1, Options(), /*nodes=*/9, plant) {
+  Shard(QuorumPlant plant, LeasePlant lease_plant, int stretch) : cluster(/*seed=*/1, Options(), /*nodes=*/9, plant) {
     plane.UseLeases(lease_plant);
+    plane.StretchLeases(stretch);
     world.faults.delay_max = world.faults.persist_max = world.faults.apply_max = world.faults.promote_max = 1;
     world.AddCluster(3, 6);
     Settle();
@@ -99,12 +100,12 @@ class Shard {
 
 using Scenario = std::function<void(Shard&)>;
 
-void ExpectNeeded(QuorumPlant plant, LeasePlant lease_plant, const Scenario& scenario) {
-  Shard sound(QuorumPlant::kNone, LeasePlant::kNone);
+void ExpectNeeded(QuorumPlant plant, LeasePlant lease_plant, const Scenario& scenario, int stretch = 1) {
+  Shard sound(QuorumPlant::kNone, LeasePlant::kNone, stretch);
   scenario(sound);
   EXPECT_FALSE(sound.stale());
   EXPECT_EQ(sound.world.failure(), "");
-  Shard broken(plant, lease_plant);
+  Shard broken(plant, lease_plant, stretch);
   scenario(broken);
   EXPECT_TRUE(broken.stale());
 }
@@ -139,6 +140,28 @@ TEST(ReadLease, AWinnerWaitsForThePromiseThatItGaveOverTheBus) {
     shard.StallFlows();
     IsolateUnderLease(shard);
   });
+}
+
+TEST(ReadLease, AWinnerReadsItsDeadlineAfterItsFlowsAreClosed) {
+  ExpectNeeded(LeasePlant::kEarlyDeadline, [](Shard& shard) {
+    shard.Exclude(kSibling);
+    shard.GetLease();
+    shard.plane.DelayClosing(150);
+    // The primary does not learn of the election, but its flows keep running.
+    shard.world.on_send = [](int, int to, bus::MessagePtr message) { return to == kPrimary ? nullptr : message; };
+    shard.FailOver();
+  });
+}
+
+TEST(ReadLease, ARestartedNodeAssumesAPromise) {
+  const auto restart = [](Shard& shard) {
+    shard.GetLease();
+    shard.Isolate();
+    shard.world.Crash(kSuccessor);
+    shard.world.Restart(kSuccessor);
+    shard.FailOver();
+  };
+  ExpectNeeded(QuorumPlant::kNone, LeasePlant::kForgetsPromise, restart, /*stretch=*/80);
 }
 
 TEST(ReadLease, APlannedFailoverWaitsToo) {

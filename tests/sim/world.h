@@ -155,7 +155,7 @@ class World {
   bool IsCut(int from, int to) const {
     return !cuts_.empty() && cuts_.contains(static_cast<uint64_t>(from) << 32 | static_cast<uint32_t>(to));
   }
-  // Sees every message that is sent on a link, and returns what arrives.
+  // Sees every message that is sent on a link, and returns what arrives; null loses it.
   std::function<bus::MessagePtr(int from, int to, bus::MessagePtr)> on_send;
   // Called in the middle of the receiver's step.
   std::function<void(int to, const bus::CatalogEffect&)> on_catalog;
