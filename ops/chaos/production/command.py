@@ -2,7 +2,7 @@
 
 Each round starts a new cluster in network namespaces. Under load, it takes an operator's step, injects a lasting fault
 and injects a basic fault, in random order. It then checks the data, searches, revoked logins, subscribers, the
-archive, the doctor and the alerts, and that no node has aborted.
+archive, the doctor and the alerts, and that no node has aborted. Finally, it starts the cluster on older directories.
 
 Exit code: 0 passed, 1 the cluster failed, 2 the harness failed or a round was inconclusive, 130 interrupted.
 """

@@ -9,8 +9,8 @@ from judge.history import Finding
 from needs import Need
 from production.stage import Stage
 
-# A round has one step of each kind.
-OPERATOR, LASTING, BASIC = KINDS = ("operator", "lasting", "basic")
+# A round has one step of each kind. The final one destroys data, so it follows the load and the checks.
+OPERATOR, LASTING, BASIC, FINAL = KINDS = ("operator", "lasting", "basic", "final")
 Act = Callable[[Stage], str]
 
 

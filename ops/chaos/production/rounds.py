@@ -19,7 +19,7 @@ from production import known, manual, plugins
 from production.checks.crashes import ABORTED, aborts
 from production.load import PREFIX, RATE, ProductionLoad
 from production.overload import LoadMeter
-from production.plugins import Check, Step
+from production.plugins import FINAL, Check, Step
 from production.site import Site, open_site
 from production.stage import Stage
 from record import Run, Trial
@@ -53,10 +53,11 @@ class Result:
 def plan(seed: int, steps: Sequence[Step]) -> Round:
     """One random step of each kind, in random order. An upgrade comes first, so the others test the new program."""
     chance = random.Random("production %d" % seed)
-    kinds = ([one.name for one in steps if one.kind == kind] for kind in plugins.KINDS)
-    names = [chance.choice(some) for some in kinds if some]
-    chance.shuffle(names)
-    return Round(seed, tuple(sorted(names, key=lambda name: name != UPGRADE)))
+    kinds = ([one for one in steps if one.kind == kind] for kind in plugins.KINDS)
+    chosen = [chance.choice(some) for some in kinds if some]
+    chance.shuffle(chosen)
+    chosen.sort(key=lambda one: (one.name != UPGRADE, one.kind == FINAL))
+    return Round(seed, tuple(one.name for one in chosen))
 
 
 class Job:
@@ -140,7 +141,7 @@ def play(site: Site, trial: Trial, steps: Sequence[Step]) -> None:
             await_none(lambda: "" if load.searching.answered(0) else
                        "the search does not start: " + load.searching.last_error, site.cluster.patience)
             trial.struck = time.monotonic()
-            healthy = all(_take(stage, one, checks) for one in steps) or _recover(stage)
+            healthy = all(_take(stage, one, checks) for one in steps if one.kind != FINAL) or _recover(stage)
         finally:
             trial.healed = trial.ended = time.monotonic()
             try:
@@ -150,9 +151,11 @@ def play(site: Site, trial: Trial, steps: Sequence[Step]) -> None:
         for check in checks:
             _collect(stage, check, lambda: check.judge(5 * site.cluster.timeout + 5 if healthy else 0))
         trial.judged = True
+        for final in (one for one in steps if one.kind == FINAL and healthy):
+            _act(stage, final)
 
 
-def _take(stage: Stage, step: Step, checks: Sequence[Check]) -> bool:
+def _act(stage: Stage, step: Step) -> bool:
     """Returns whether the step was completed."""
     if missing := [need.value for need in step.needs if not stage.fleet.can(need)]:
         raise CannotRun("%s needs %s" % (step.name, missing[0]))
@@ -161,10 +164,18 @@ def _take(stage: Stage, step: Step, checks: Sequence[Check]) -> bool:
     try:
         stage.roles = stage.fleet.roles()
         stage.note(step.act(stage))
-        stage.fleet.await_well()
-        _await_writes(stage)
+        if step.kind != FINAL:
+            stage.fleet.await_well()
+            _await_writes(stage)
     except BROKEN as error:
         stage.report("aborted", str(error))
+        return False
+    return True
+
+
+def _take(stage: Stage, step: Step, checks: Sequence[Check]) -> bool:
+    """Takes a step under load, and returns whether it was completed."""
+    if not _act(stage, step):
         return False
     for check in checks:
         _collect(stage, check, check.after_step)

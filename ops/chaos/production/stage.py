@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 
+import launcher
 import resp
 from errors import NO_ANSWER
 from judge.history import Finding
@@ -13,6 +14,7 @@ from production.site import Site
 from production.whole_load import WholeLoad
 from record import Trial
 from scene import Scene
+from standby.regions import Program
 from undo import Undo
 
 
@@ -26,6 +28,14 @@ class Session:
     client: resp.Client
 
 
+@dataclasses.dataclass(frozen=True)
+class Region:
+    """A standby cluster of one node."""
+
+    node: launcher.Server
+    link: Program
+
+
 class Stage(Scene):
     load: ProductionLoad
 
@@ -35,6 +45,7 @@ class Stage(Scene):
         self.whole = WholeLoad(site, trial.seed, trial.meter)
         self.whole_slots = self.whole.slots
         self.step = ""  # the name of the step that runs, or ran last
+        self.standby: Region | None = None  # Its check opens and closes it.
         self.retired: list[Machine] = []  # They have left the cluster, and keep their directories.
         # The check of logins reads these two in its own threads.
         self.revoked: dict[Login, str] = {}  # with the reason why each login must not work

@@ -3,17 +3,15 @@
 import dataclasses
 import functools
 import itertools
-import pathlib
 import random
 import secrets
-import shutil
 import signal
 import statistics
 import time
 from typing import Any, Callable, Iterator
 
+import older_cluster
 import resp
-from advice import remedies
 from ballast import raise_errors
 from errors import Unexpected, await_true
 from fleet import Fleet
@@ -125,56 +123,23 @@ def cut_off_given_node(stage: Stage) -> str:
     return "%s was cut off and replaced by %s" % (node, heir)
 
 
-def _restart(fleet: Fleet, meanwhile: Callable[[pathlib.Path], object]) -> None:
-    """`meanwhile` gets the directory of each node, while all are down."""
-    for node in fleet.nodes:
-        node.end(clean=False)
-    for node in fleet.nodes:
-        node.await_end(clean=False)
-        meanwhile(local(node).folder)
-    for node in fleet.nodes:
-        node.start()
-    for node in fleet.nodes:
-        node.await_start()
-
-
-def _follow_doctor(fleet: Fleet) -> None:
-    """A shard whose copies have all been restored serves again only when an operator has chosen one."""
-    def serves() -> bool:
-        for node in fleet.nodes:
-            for remedy in remedies(node.call("CLUSTER", "DOCTOR"), fleet.nodes)[:1]:
-                for target, words in remedy.commands:
-                    target.accepts(*words.split())
-                return False
-        return all(node.cluster_info()["cluster_state"] == "ok" for node in fleet.nodes)
-    await_true(serves, fleet.patience, "the doctor's advice does not start the restored cluster", 1)
-
-
-def _exchange_with_copy(folder: pathlib.Path) -> None:
-    aside = folder.rename(folder.with_suffix(".aside"))
-    folder.with_suffix(".copy").rename(folder)
-    aside.rename(folder.with_suffix(".copy"))
-
-
 def start_older_source(stage: Stage) -> str:
     """The link must refuse the older directories, and continue without a copy when the current ones are back."""
     regions, fleet, load = stage.regions, stage.regions.source, stage.load
-    _restart(fleet, lambda folder: shutil.copytree(folder, folder.with_suffix(".copy")))
-    fleet.await_well()
+    older_cluster.copy_directories(fleet)
     load.await_progress()
     with load.paused():
         copies = regions.copies()
-        _restart(fleet, _exchange_with_copy)
-        _follow_doctor(fleet)
+        older_cluster.exchange_directories(fleet)
+        older_cluster.follow_doctor(fleet)
         await_true(lambda: regions.link.process.poll() is not None or regions.copies() != copies, fleet.patience,
                    "the link does not notice that its source is older", 0.1)
         if regions.copies() != copies:
             raise Unexpected("a source with older directories has overwritten the standby")
         regions.link.finish(2)
-        _restart(fleet, _exchange_with_copy)
+        older_cluster.exchange_directories(fleet)
     fleet.await_well()
-    for node in fleet.nodes:
-        shutil.rmtree(local(node).folder.with_suffix(".copy"))
+    older_cluster.delete_copies(fleet)
     regions.replace_link("--accept-emptied-source")
     regions.replace_link()
     return "the source ran on older directories for a while"

@@ -69,6 +69,7 @@ def test_seeds_repeat_their_rounds_and_reach_every_step() -> None:
     assert planned[42] == rounds.plan(42, list(steps.values()))
     assert {name for one in planned for name in one.steps} == steps.keys() > {rounds.UPGRADE}
     assert all(sorted(steps[name].kind for name in one.steps) == sorted(plugins.KINDS) for one in planned)
+    assert all(steps[one.steps[-1]].kind == plugins.FINAL for one in planned)
     assert all(rounds.UPGRADE not in one.steps[1:] for one in planned)
 
 

@@ -5,7 +5,7 @@ import datetime
 import json
 import random
 import time
-from typing import Sequence
+from typing import Iterator, Sequence
 
 import launcher
 import process
@@ -22,6 +22,7 @@ from production.whole_load import DATABASE, parts_of
 from shared import values_of
 
 DIFFERS, BEHIND, EXITED = "restore differs", "archive behind", "follower exited"
+LOCKED_OUT = "follower locked out"  # No lack of CPU time explains this exit.
 _SAMPLES, _EDGES = 2, 8
 _MARGIN = 0.005  # seconds; the archive's times have a resolution of one millisecond
 
@@ -59,6 +60,18 @@ def impossible_periods(periods: Sequence[tuple[int, int]], began: int, now: int)
             for low, high in periods if low < began or high > now]
 
 
+@contextlib.contextmanager
+def restore_target(stage: Stage) -> Iterator[launcher.Server]:
+    setup = stage.site.setup
+    target = launcher.Server(setup.binary, setup.folder / "restored", 7000, cluster_enabled="no", client_loops=1)
+    with contextlib.ExitStack() as stack:
+        try:
+            stack.enter_context(target)
+        except launcher.NotReady as error:
+            raise Unexpected(str(error)) from None
+        yield target
+
+
 class Archive(Check):
     timed = (BEHIND, EXITED)
 
@@ -73,7 +86,7 @@ class Archive(Check):
         current = patience and process.wait_until(lambda: self._reported() >= goal, patience, 0.3)
         said = last_line(follower.output())
         follower.stop()
-        found += [Finding(EXITED, "", words) for words in follower.exits]
+        found += [Finding(LOCKED_OUT if "WRONGPASS" in words else EXITED, "", words) for words in follower.exits]
         found += [Finding("follower aborted", "", words) for words in follower.crashes]
         if not patience:
             return found
@@ -100,18 +113,13 @@ class Archive(Check):
                 for changes in listing["changes"] for one in changes["restorable"]]
 
     def _restore_some(self, periods: list[tuple[int, int]]) -> list[Finding]:
-        stage, setup = self.stage, self.stage.site.setup
+        stage = self.stage
         chosen = times_to_restore(periods, self._millis(stage.trial.struck), self._millis(stage.trial.ended),
                                   [self._millis(moment) for moment, _ in stage.trial.events], stage.random)
         if not chosen:
             return [Finding(BEHIND, "", "no time of the round is listed, so none was restored")]
         final, found = final_values(stage), []
-        target = launcher.Server(setup.binary, setup.folder / "restored", 7000, cluster_enabled="no", client_loops=1)
-        with contextlib.ExitStack() as stack:
-            try:
-                stack.enter_context(target)
-            except launcher.NotReady as error:
-                raise Unexpected(str(error)) from None
+        with restore_target(stage) as target:
             for millis in chosen:
                 found += self._restore(target, millis, final)
         return found

@@ -1,7 +1,6 @@
 """A standby cluster follows through all steps, with one link that never exits, and ends with exactly the same data."""
 
 import contextlib
-import dataclasses
 import time
 
 import launcher
@@ -10,19 +9,13 @@ from judge.history import Finding
 from production.checks.changes import Keys, stored_in, stored_keys
 from production.cluster import new_password
 from production.plugins import Check
-from production.stage import Stage
+from production.stage import Region, Stage
 from standby.regions import Program, addresses
 
 DIFFERS, BEHIND, EXITED = "standby differs", "standby behind", "standby link exited"
 USER = "link"
 RULES = ("~*", "+standby", "+changefeed|readable", "+wait", "+info", "+cluster|nodes", "+cluster|info",
          "+cluster|myshardid", "+cluster|database")
-
-
-@dataclasses.dataclass
-class _Region:
-    node: launcher.Server
-    link: Program
 
 
 def differences(standby: Keys, source: Keys) -> list[Finding]:
@@ -37,7 +30,7 @@ class Standby(Check):
     def __init__(self, stage: Stage) -> None:
         super().__init__(stage)
         with contextlib.ExitStack() as stack:
-            self._region = self._open(stack)
+            self._region = stage.standby = self._open(stack)
             self._stack = stack.pop_all()
 
     def close(self) -> None:
@@ -58,7 +51,7 @@ class Standby(Check):
                     found = differences(stored_keys(client), stored_in(self.stage.fleet))
         return found
 
-    def _open(self, stack: contextlib.ExitStack) -> _Region:
+    def _open(self, stack: contextlib.ExitStack) -> Region:
         setup, admin, cluster = self.stage.site.setup, self.stage.site.admin, self.stage.cluster
         password = new_password()
         admin.on(cluster.members[0], "config", "set", "aof-retention-seconds", 3600)
@@ -77,4 +70,4 @@ class Standby(Check):
         await_true(lambda: "caught up" in link.output(), cluster.patience, "the standby's link does not start", 0.1)
         if self.stage.trial.seed % 2:  # The other checks must also hold without retention, which is the default.
             admin.on(cluster.members[0], "config", "set", "aof-retention-seconds", 0)
-        return _Region(node, link)
+        return Region(node, link)
