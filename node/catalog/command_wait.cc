@@ -43,13 +43,6 @@ bool IsSharedChange(const Config& config, const CommandSpec& spec, Args argv) {
   return name == "shared-state" && !IsWord(argv[2], "STATUS") && !IsWord(argv[2], "DIRECTIVES");
 }
 
-// A restarted replica can receive new data before it learns that a password has been revoked.
-bool LogsInOnReplica(Node& node, std::string_view command, Args argv) {
-  const bus::TopologyPtr topology = node.topology();
-  if (topology == nullptr || topology->me().primary) return false;
-  return command == "hello" || (command == "auth" && argv[1] != kMemberUser);
-}
-
 }  // namespace
 
 bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv) {
@@ -59,8 +52,7 @@ bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv) {
   const ConfigPtr config = node.config();
   if ((spec.flags & kFlagAsksOwners) != 0) return Sharded(*config);
   const CatalogReport report = catalog.report();
-  if (report.blocked || report.locked) return false;
-  if (report.active) return LogsInOnReplica(node, spec.name, argv);
+  if (report.active || report.blocked || report.locked) return false;
   return IsSharedChange(*config, spec, argv) || IsFailingLogin(node, spec.name, argv);
 }
 

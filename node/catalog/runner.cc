@@ -296,7 +296,13 @@ void CatalogRunner::Report() {
   LOG_IF(WARNING, waits_long && (!report_.waits_long || waiting_for != report_.waiting_for))
       << "shared state: " << waiting_for
       << (stage == Stage::kBlocked ? "; until that is resolved, commands change only this node" : "");
-  informed_ = informed_ || (running ? protocol_->Informed() : !enabled_ && !topology_->cluster_id.empty());
+  // The only owner of slots would rely on itself alone, although it may have been replaced while it was down.
+  const auto is_informed = [this] {
+    const bool unconfirmed = topology_->quorum.governed && !topology_->quorum.leading &&
+                             topology_->me().slot_count == topology_->slots_assigned;
+    return protocol_->Informed() && (!unconfirmed || protocol_->HeardFromAll());
+  };
+  informed_ = informed_ || (running ? is_informed() : !enabled_ && !topology_->cluster_id.empty());
   const bool forgotten = running && protocol_->Forgotten();
   const bool lacks_state = forgotten || (running && protocol_->LacksState());
   // A cluster that serves without ever having assigned all slots has no ID, and therefore no shared state.
