@@ -395,7 +395,7 @@ SaverImpl::Clock::duration SaverImpl::TimeToNextTick() const {
   const std::chrono::milliseconds longest = 10 * env_.tick;
   if (options_.save_points.empty()) return longest;
   const bool answered = changes_->asked.load(std::memory_order_acquire) == 0;
-  if (!answered || SavePointReached(WallClock() + longest.count())) return env_.tick;
+  if (!answered || refuses_writes() || SavePointReached(WallClock() + longest.count())) return env_.tick;
   // No save point can be reached before the shards have been asked again.
   return std::max<Clock::duration>(env_.tick, next_question_ - Clock::now());
 }
@@ -429,7 +429,8 @@ void SaverImpl::Tick(std::unique_lock<std::mutex>& lock) {
     }
   }
   if (options_.save_points.empty()) return;
-  if (SavePointReached(WallClock()) && rdb_back_off_.Due()) {
+  // While writes are refused, no save point may come for an hour.
+  if ((refuses_writes() || SavePointReached(WallClock())) && rdb_back_off_.Due()) {
     return Begin({.kind = Kind::kRdb, .shards = AllShards(), .callbacks = {}});
   }
   AskForChanges();

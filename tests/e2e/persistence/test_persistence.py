@@ -14,7 +14,7 @@ import resp
 from conftest import skein_only
 from support import harness
 from support.persistence import await_idle
-from support.waits import await_thread, poll_until
+from support.waits import await_that, await_thread, poll_until
 
 SHARDS = (1, 2, 4)
 
@@ -292,6 +292,19 @@ def test_stop_that_cannot_save_is_refused_and_writes_after_a_failed_save_too(mak
     assert node.terminate() == 0
     node.start()
     assert [node.call("GET", key) for key in ("a", "b", "c")] == [b"1", b"2", b"3"]
+
+
+@skein_only
+@pytest.mark.slow
+def test_writes_resume_after_a_failed_save_without_a_save_point(make_node):
+    node = make_node(cluster_enabled="no", save="3600 1").start()
+    (node.folder / "dump.rdb" / "obstacle").mkdir(parents=True)
+    assert node.call("SET", "a", 1) == b"OK"
+    for command in ["SAVE"], ["SET", "a", 2]:
+        with pytest.raises(resp.Error):
+            node.call(*command)
+    shutil.rmtree(node.folder / "dump.rdb")
+    await_that(lambda: node.call("SET", "a", 3))
 
 
 @skein_only
