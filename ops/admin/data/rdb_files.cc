@@ -64,16 +64,14 @@ class Census final : public storage::RdbVisitor {
       : path_(path), selection_(selection), skip_unsupported_(skip_unsupported), contents_(contents), output_(output) {}
 
   absl::Status OnDefinitions(const storage::StoredDefinitions& definitions) override {
-    const auto add = [this](std::string_view kind, const auto& added, auto& all) {
+    const auto add = [](const auto& added, auto& all, std::set<std::string>& replaced) {
       for (const auto& [name, definition] : added) {
         const auto before = std::exchange(all[name], definition);
-        if (before == nullptr || *before == *definition) continue;
-        output_->Warn(
-            fmt::format("{}: the {} {} replaces a different one of an earlier file", path_, kind, Quote(name)));
+        if (before != nullptr && *before != *definition) replaced.insert(name);
       }
     };
-    add("library", definitions.libraries, contents_->libraries);
-    add("search index", definitions.indexes, contents_->indexes);
+    add(definitions.libraries, contents_->libraries, contents_->replaced_libraries);
+    add(definitions.indexes, contents_->indexes, contents_->replaced_indexes);
     return absl::OkStatus();
   }
   absl::Status OnItem(const storage::RdbItem& item) override {
@@ -310,10 +308,7 @@ absl::StatusOr<RdbContents> RdbFiles::Verify(const DatabaseSet& whole_in_target)
     if (input.listed && (census.keys() != input.listed->keys || (census.slots() & ~input.listed->slots).any())) {
       return absl::DataLossError(input.path + " does not have the keys and slots that the manifest lists");
     }
-    if (const size_t shared = (seen & census.slots()).count(); shared > 0) {
-      output_->Warn(fmt::format("{} shares {} with earlier files; of keys with the same name, the last one is used",
-                                input.path, Count(shared, "slot")));
-    }
+    contents.shared_slots |= seen & census.slots();
     seen |= census.slots();
   }
   // The keys decide for a database that has some, because it may have changed just before or after they were saved.

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -27,6 +28,9 @@ struct RdbContents {
   DatabaseSet whole;  // the selected databases that were whole, by the target's numbers
   storage::Libraries libraries;
   storage::IndexDefinitions indexes;
+  // A later file has another definition for these names, and several files have keys in these slots.
+  std::set<std::string> replaced_libraries, replaced_indexes;
+  Slots shared_slots;
   uint64_t skipped = 0;
   Key first_key;
   // The key with the largest DUMP payload, if that has a megabyte or more.

@@ -3,6 +3,7 @@
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
+#include "ops/admin/data/file_conflicts.h"
 #include "ops/admin/data/rdb_files.h"
 #include "ops/admin/data/restored_databases.h"
 #include "ops/admin/data/search_indexes.h"
@@ -20,8 +21,8 @@ constexpr int kMaxRestoreRounds = 10;
 // Sends the keys of some slots to the target, in batches.
 class Loader final : public storage::RdbVisitor {
  public:
-  Loader(Target* target, const KeySelection* selection, const Slots& slots, bool merge, Patience* patience)
-      : target_(target), selection_(selection), slots_(slots), merge_(merge), patience_(patience) {}
+  Loader(Target* target, const KeySelection* selection, const Slots& slots, Patience* patience)
+      : target_(target), selection_(selection), slots_(slots), patience_(patience) {}
 
   absl::Status OnItem(const storage::RdbItem& item) override {
     Add(item, [&](const Key& key) { return Target::Restore(key, item.expire_at, PayloadOf(item)); });
@@ -53,11 +54,8 @@ class Loader final : public storage::RdbVisitor {
     if (!db) return;
     Key key{*db, std::string(item.key)};
     if (!slots_[storage::KeySlot(target_->primaries().links().IdOf(key.db), key.name)]) return;
-    const bool expired = item.expire_at != storage::kNoExpiry && item.expire_at <= storage::WallClock();
-    expired_ += expired ? 1 : 0;
-    if (expired && merge_) return;
-    // An earlier file may have had an older value.
-    requests_.push_back(expired ? Request(key, {"UNLINK", key.name}) : restore(key));
+    if (item.expire_at != storage::kNoExpiry && item.expire_at <= storage::WallClock()) return void(++expired_);
+    requests_.push_back(restore(key));
     keys_.push_back(std::move(key));
     bytes_ += requests_.back().bytes.size();
   }
@@ -65,7 +63,6 @@ class Loader final : public storage::RdbVisitor {
   Target* const target_;
   const KeySelection* const selection_;
   const Slots slots_;
-  const bool merge_;
   Patience* const patience_;
   std::vector<Key> keys_;
   std::vector<Request> requests_;
@@ -126,7 +123,7 @@ absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents
   uint64_t expired = 0;
   RETURN_IF_ERROR(WriteConfirmed(target, patience, output, [&](const Slots& slots) {
     RETURN_IF_ERROR(patience.Retry(load_libraries));
-    Loader loader(&target, &files.selection(), slots, arguments.Has("--merge"), &patience);
+    Loader loader(&target, &files.selection(), slots, &patience);
     RETURN_IF_ERROR(files.Read("restoring", &loader));
     if (slots.all()) expired = loader.expired();
     RETURN_IF_ERROR(loader.Flush());
@@ -206,6 +203,7 @@ absl::Status RestoreFiles(const Arguments& arguments, const DatabaseSet* whole, 
   if (!selection.everything() && contents.demand.keys == 0 && contents.libraries.empty() && contents.whole.empty()) {
     return absl::FailedPreconditionError("no key is selected; check --db, --match and --exclude");
   }
+  if (!merge) RETURN_IF_ERROR(CheckNoConflict(files, contents));
   RETURN_IF_ERROR(target.primaries().Refresh());
   if (!replace && !merge)
     RETURN_IF_ERROR(target.CheckEmpty(selection.everything()

@@ -140,16 +140,22 @@ def test_what_has_expired_since_the_backup_is_left_out(make_node: Factory, tmp_p
     assert node.call("HGETALL", "some") == [b"a", b"1"]
 
 
-def test_the_last_file_wins_even_if_its_key_has_expired(make_node: Factory, tmp_path: pathlib.Path) -> None:
+def test_files_that_disagree_are_restored_only_with_merge(make_node: Factory, tmp_path: pathlib.Path) -> None:
     source, target = (make_node(cluster_enabled="no").start() for _ in range(2))
-    for answer, expiry in (("1", []), ("2", ["PX", 1000])):
+    source.call("SET", "same", "value")
+    for answer in "12":
         source.call("FUNCTION", "LOAD", "REPLACE", LIBRARY.replace("42", answer))
-        with source.client() as client:
-            client.pipeline([["SET", "k", answer, *expiry], ["SAVE"]])
+        source.call("SET", "k", answer)
+        source.call("SAVE")
         shutil.copy(source.folder / "dump.rdb", tmp_path / (answer + ".rdb"))
-    await_that(lambda: not source.call("EXISTS", "k"))
-    admin("restore", tmp_path / "1.rdb", tmp_path / "2.rdb", at(target))
-    assert target.call("GET", "k") is None and target.call("FCALL", "answer", 0) == 2
+    restore = ["restore", tmp_path / "1.rdb", tmp_path / "2.rdb", at(target)]
+    assert 'the library "lib" differs between the files' in admin(*restore, code=2)
+    assert 'key "k" in database 0 differs between the files' in admin(*restore, "--skip-functions", code=2)
+    assert target.call("DBSIZE") == 0
+    admin(*restore, "--exclude", "k")
+    assert target.call("KEYS", "*") == [b"same"]
+    admin(*restore, "--merge")
+    assert target.call("GET", "k") == b"2" and target.call("FCALL", "answer", 0) == 2
 
 
 def test_the_keys_can_be_restored_when_libraries_conflict(make_cluster: Factory, make_node: Factory,
