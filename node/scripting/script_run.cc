@@ -46,13 +46,6 @@ bool SuggestsNoEffect(std::string_view reply) {
   return std::ranges::any_of(kCodes, [reply](std::string_view code) { return reply.starts_with(code); });
 }
 
-// Scripts can add data beyond maxmemory. That must end if the limit is there to keep the kernel from killing the node.
-bool OutgrowsContainer(const Config& config, const ShardSet& shards) {
-  // Within this margin, scripts that take jobs from the queues of a full node still run.
-  constexpr uint64_t kMarginDivisor = 16;
-  return config.maxmemory_derived() && shards.counted_bytes() > config.maxmemory + config.maxmemory / kMarginDivisor;
-}
-
 }  // namespace
 
 AclAnswer CheckScriptCommand(const CommandInfos& commands, const User* user, Args command, uint32_t db) {
@@ -89,6 +82,7 @@ void ScriptRun::Execute(Words command, ReplyWriter* reply) noexcept {
   const size_t start = reply->buffer()->size();
   RunCommand(command, reply);
   const std::string_view answer = reply->buffer()->view().substr(start);
+  lacked_memory_ |= answer.starts_with("-OOM ");
   if (had_written && answer.starts_with('-') && SuggestsNoEffect(answer)) interrupted_ = true;
 }
 
@@ -188,7 +182,6 @@ bool ScriptRun::AcceptsWrites(const CommandSpec& spec, ShardHost& host, ReplyWri
 
 bool ScriptRun::MayBeginToWrite(const CommandSpec& spec, ReplyWriter* reply) {
   const Executor::Unit& unit = env_.executor->unit();
-  if (OutgrowsContainer(*call_.config, shards_)) return Refuse(reply, kOutOfMemory);
   // The other commands of the transaction write in any case.
   if (call_.caller.queued && unit.admits_writes) return true;
   if (!JoinAll(reply)) return false;
@@ -330,8 +323,12 @@ void ScriptRun::End(size_t start) {
   Executor& executor = *env_.executor;
   if (write_refused_ && !written_) executor.unit().write_refused = true;
   env_.loop->FreshenClock();
-  if (!has_written()) return;
   Buffer& out = *call_.reply->buffer();
+  const bool fails = out.view().substr(start).starts_with('-');
+  const bool heap_is_full = fails && out.view().substr(start + 1).starts_with(kScriptOutOfMemory);
+  // The later writes of its transaction may rely on what it has failed to do.
+  if (heap_is_full || (fails && lacked_memory_)) executor.unit().lacks_memory = true;
+  if (!has_written()) return;
   const auto outdated = [&](ShardHost* host) { return executor.Outdated(*host, slot_); };
   const bool deposed =
       written_ && (!executor.HasLease() || (long_.attended() && std::ranges::any_of(executor.unit().hosts, outdated)));
@@ -343,7 +340,7 @@ void ScriptRun::End(size_t start) {
   const std::string_view answer = out.view().substr(start);
   if (!answer.starts_with('-')) return;
   const std::string_view error = answer.substr(0, answer.find('\r'));
-  const bool unfinished = interrupted_ || error.substr(1).starts_with(kScriptOutOfMemory);
+  const bool unfinished = interrupted_ || (heap_is_full && !deposed);
   // An error that the script has made up is its result. Only quorum mode rules out a repetition even then.
   if (!unfinished && !deposed && !(env_.home->routing().governed() && SuggestsNoEffect(answer))) return;
   const std::string in_doubt = InDoubt(error, unfinished ? kUnfinished : kInDoubt);

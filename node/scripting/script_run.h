@@ -105,7 +105,8 @@ class ScriptRun final : public ScriptHost {
   storage::Shard* scratch_ = nullptr;
   bool written_ = false;
   bool write_refused_ = false;
-  bool interrupted_ = false;  // After a write, a command has failed because of the node's state.
+  bool lacked_memory_ = false;  // A command has failed for that reason.
+  bool interrupted_ = false;    // After a write, a command has failed because of the node's state.
   bool needed_all_shards_ = false, restarts_ = false;
   size_t record_memory_ = 0;  // estimated memory of the writes so far, if address space is limited
   LongScript long_;

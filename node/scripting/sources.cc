@@ -14,7 +14,7 @@ namespace {
 size_t SourceBytes(std::string_view source) { return source.size() + 256; }
 
 // Even a full node accepts scripts, so they must fit into what its maxmemory leaves free.
-size_t WithinMemory(size_t limit) { return std::min(limit, SystemMemory() / 16); }
+size_t WithinMemory(size_t limit) { return std::min(limit, SystemMemory() / 32); }
 
 }  // namespace
 

@@ -152,6 +152,14 @@ inline constexpr Reason kReasons[] = {
      .stops = [](Request& r) {
        return r.needs_memory() && !r.MakeRoom() && r.RefuseLast(absl::ResourceExhaustedError(kOutOfMemory));
      }},
+    // Scripts and commands such as XREADGROUP go beyond maxmemory, but must stop before the kernel kills the node.
+    {.sampled = kForMemory, .raised = [](const State&) { return false; },
+     .at = kAtStart | kAtFirstWrite,
+     .stops = [](Request& r) {
+       return r.has(kFlagWrite) && r.memory().OutgrowsContainer() &&
+              (r.at == kAtFirstWrite || MemoryLimit::MayAddData(r.work)) &&
+              r.RefuseLast(absl::ResourceExhaustedError(kOutOfMemory));
+     }},
     // The address space is checked even for a small write. The dispatcher has seen a transaction only in parts.
     {.sampled = kForMemory,
      .raised = [](const State& s) {

@@ -30,14 +30,6 @@ void TrackReads(const Call& call, ShardHost& host) {
              [&](uint32_t key, uint32_t) { host.TrackKey(call.argv[key], call.caller.client_id); });
 }
 
-// An error that a script returns is its own result. One that has stopped it names the script or its memory limit.
-bool HasLackedMemory(const CommandSpec& spec, std::string_view reply) {
-  if (!RunsScript(spec)) return reply.starts_with("-OOM ");
-  const auto has = [reply](std::string_view text) { return reply.find(text) != std::string_view::npos; };
-  const bool names_memory = reply.starts_with("-OOM ") || (reply.starts_with("-INDOUBT ") && has(": OOM "));
-  return names_memory && (has(" script: ") || has("script-memory-limit"));
-}
-
 // Makes the open records of these storage shards survive a crash or failover together.
 void TieRecords(std::span<ShardHost* const> hosts, uint32_t shard_count) {
   std::vector<storage::RecordLog*> logs(shard_count);
@@ -366,8 +358,8 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   if (call.caller.tracks && call.shard != nullptr) [[unlikely]]
     TrackReads(call, locks_->shards().at(call.shard->index()));
   const std::string_view reply = out.view().substr(std::min(start, out.size()));
-  // A script sees the error and decides for itself. The later writes of a transaction may rely on this one.
-  if (!call.caller.scripted && HasLackedMemory(spec, reply)) unit_.lacks_memory = true;
+  // The later writes of a transaction may rely on this one. ScriptRun judges scripts and their commands.
+  if (reply.starts_with("-OOM ") && !call.caller.scripted && !RunsScript(spec)) unit_.lacks_memory = true;
   meter_->CountInside(call, info, loop_->NoteCycles() - began, reply);
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "node/api/memory_account.h"
@@ -316,6 +317,26 @@ bool MemoryLimit::EvictionLags(ShardHost& host, uint64_t request_bytes) {
     return unpaid > slack && UsedByAll() > limit + slack;
   };
   return limit != 0 && lags() && MakeRoom(host) && lags();
+}
+
+bool MemoryLimit::OutgrowsContainer() const {
+  // Within this margin, the consumers of a full node can still work off its streams.
+  constexpr uint64_t kMarginDivisor = 16;
+  const Config& config = loop_->config();
+  return config.maxmemory_derived() && UsedByAll() > config.maxmemory + config.container_memory / kMarginDivisor;
+}
+
+bool MemoryLimit::MayAddData(const ShardWork& work) {
+  const auto adds_to_key = [](const KeySpec& key) {
+    return (key.flags & (KeySpec::kUpdate | KeySpec::kInsert)) != 0 && (key.flags & KeySpec::kDelete) == 0;
+  };
+  const auto adds = [&](const QueuedCall& call) {
+    // The flags of these commands describe the stream, and not its consumers and pending entries.
+    const std::string_view name = call.spec->name;
+    return name == "xreadgroup" || name == "xautoclaim" ||
+           (name != "xack" && std::ranges::any_of(call.spec->keys, adds_to_key));
+  };
+  return adds({work.spec, work.argv}) || std::ranges::any_of(work.queued, adds);
 }
 
 bool MemoryLimit::HoldsWrite(const ShardWork& work, ShardHost& host) {

@@ -101,6 +101,10 @@ class MemoryLimit {
   // ---- Without the shard's lock
   // Whether the node is above its limit with nothing to evict, as far as it has been published.
   bool Exhausted() const;
+  // Whether a maxmemory that is derived from the container's limit has been exceeded so far that nothing more fits.
+  bool OutgrowsContainer() const;
+  // Whether the work can add data although maxmemory does not refuse it.
+  static bool MayAddData(const ShardWork& work);
   // Whether counted and transient memory together are near the limit.
   bool NearLimit() const;
   bool HasTransientOverflow(const ShardHost& written) const { return PublishedOverflow(written) != Overflow::kNone; }

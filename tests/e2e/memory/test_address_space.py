@@ -78,7 +78,8 @@ def test_a_transaction_is_refused_as_a_whole(alone: Make) -> None:
 
 
 @pytest.mark.parametrize("copying", [["SUNIONSTORE", "copy", "source"],
-                                     ["EVAL", "return redis.call('SUNIONSTORE', 'copy', 'source')", 0]])
+                                     ["EVAL", "return redis.call('SUNIONSTORE', 'copy', 'source')", 0],
+                                     ["EVAL", "return redis.pcall('SUNIONSTORE', 'copy', 'source')", 0]])
 def test_a_transaction_writes_nothing_after_a_write_that_lacked_memory(alone: Make, copying: list[Any]) -> None:
     node = alone()
     node.call("SADD", "source", *(bytes([number]) * MIB for number in range(SIZE // MIB)))

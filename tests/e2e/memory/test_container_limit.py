@@ -118,31 +118,51 @@ def test_a_script_whose_writes_fit_is_not_stopped(make_node: MakeNode) -> None:
     assert node.call("DBSIZE") == 500
 
 
-@pytest.mark.parametrize("script", [
-    "redis.call('DEL', KEYS[1]) redis.call('RPUSH', KEYS[2], ARGV[1])",
-    "#!lua flags=allow-oom\nredis.call('DEL', KEYS[1]) redis.call('RPUSH', KEYS[2], ARGV[1])"], ids=["plain", "allow-oom"])
-def test_scripts_that_may_exceed_maxmemory_stop_near_it(make_node: MakeNode, script: str) -> None:
+PUSH = "redis.call('DEL', KEYS[1]) redis.call('RPUSH', KEYS[2], ARGV[1])"
+ALLOW_OOM = "#!lua flags=allow-oom\n"
+
+
+@pytest.mark.parametrize("script, queued", [(PUSH, False), (ALLOW_OOM + PUSH, False), (ALLOW_OOM + PUSH, True)],
+                         ids=["plain", "allow-oom", "transaction"])
+def test_scripts_that_may_exceed_maxmemory_stop_near_it(make_node: MakeNode, script: str, queued: bool) -> None:
+    def push(value: bytes) -> Any:
+        call = ["EVAL", script, 2, "job", "list", value]
+        return client.pipeline([["MULTI"], ["DEL", "job"], call, ["EXEC"]] if queued else [call])[-1]
+
     node = contained(make_node, 128)
     with node.client() as client:
-        replies = [client.pipeline([["EVAL", script, 2, "job", "list", os.urandom(100_000)]])[0] for _ in range(800)]
-    assert {reply.code for reply in replies if reply is not None} == {"OOM"}
-    assert 250 < node.call("LLEN", "list") == replies.count(None) < 380
-    assert node.call("EVAL", "return redis.call('LLEN', KEYS[1])", 1, "list") == replies.count(None)
-    node.call("DEL", "list")
-    await_that(lambda: int(node.info("memory")["used_memory_dataset"]) < MIB)
-    node.call("EVAL", script, 2, "job", "list", 1)
+        refused = [reply for _ in range(600) if isinstance(reply := push(os.urandom(100_000)), resp.Error)]
+        assert all("OOM command not allowed" in str(reply) and reply.code != "INDOUBT" for reply in refused)
+        assert 300 < node.call("EVAL", "return redis.call('LLEN', KEYS[1])", 1, "list") == 600 - len(refused) < 450
+        node.call("DEL", "list")
+        await_that(lambda: not isinstance(push(b"small"), resp.Error))
+
+
+def test_pending_entries_stop_near_maxmemory(make_node: MakeNode) -> None:
+    node = contained(make_node, 128)
+    node.call("EVAL", "for i = 1, 5000 do redis.call('XADD', KEYS[1], i .. '-1', 'f', i) end", 1, "stream")
+    for group in range(100):
+        node.call("XGROUP", "CREATE", "stream", group, 0)
+    fill(node, 40)
+    with node.client() as client, pytest.raises(resp.Error, match="^OOM"):
+        for group in range(100):
+            client.call("XREADGROUP", "GROUP", group, "consumer", "STREAMS", "stream", ">")
+    with pytest.raises(resp.Error, match="^OOM"):
+        node.call("XAUTOCLAIM", "stream", 0, "another", 0, 0)
+    assert 5 < group and node.call("XACK", "stream", 0, "1-1") == 1
+    assert node.call("XGROUP", "DESTROY", "stream", 1) == node.call("DEL", "key:0") == 1
 
 
 def test_cached_scripts_take_a_small_part_of_the_limit(make_node: MakeNode) -> None:
     node = contained(make_node, 128)
-    sources = ["return 1 --%d%s" % (number, "x" * 100_000) for number in range(400)]
+    sources = ["return 1 --%d%s" % (number, "x" * 100_000) for number in range(200)]
     with node.client() as client:
         replies = [client.pipeline([["SCRIPT", "LOAD", source]])[0] for source in sources]
         assert all(client.call("EVAL", source, 0) == 1 for source in sources)
     refused = [reply.code for reply in replies if isinstance(reply, resp.Error)]
-    assert set(refused) == {"OOM"} and 70 < len(sources) - len(refused) < 90
+    assert set(refused) == {"OOM"} and 35 < len(sources) - len(refused) < 45
     assert node.call("SCRIPT", "LOAD", sources[0]) == replies[0]
-    assert int(node.info("memory")["used_memory_scripts"]) <= 16 * MIB
+    assert int(node.info("memory")["used_memory_scripts"]) <= 8 * MIB
 
 
 def test_files_on_a_tmpfs_count_against_the_limit(make_node: MakeNode) -> None:
