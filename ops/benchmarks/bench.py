@@ -46,7 +46,7 @@
   ops/bench clients    how long client libraries stop writing when the primary is killed or frozen, with default and
                        with tuned settings, beside Valkey; --only cluster,sentinel
   ops/bench steady     Skein alone, for 20 minutes: failovers of a healthy shard under hard conditions;
-                       --only busy,commands,snapshots,loss,delay; also with --write-commit quorum-memory
+                       --only busy,commands,snapshots,loss,delay; also with --write-commit quorum
   ops/bench idle       traffic, CPU time and memory of 120 nodes without clients, beside Valkey or another build
   ops/bench bus        Skein alone: messages, bytes, disk writes and time in simulated clusters of 100, 1000 and 2000
                        nodes; --only idle,change,publish,migration,restart,failover,zone. With --real: beside real nodes
@@ -213,8 +213,8 @@ def main() -> int:
     parser.add_argument("--clients", type=int, default=50, help="connections (50)")
     parser.add_argument("--appendfsync", choices=("always", "everysec", "no"), help="measure with the append-only file")
     parser.add_argument("--write-commit", choices=("memory", "disk", "replica", *bench_failover.GOVERNED_MODES),
-                        help="with quorum and idle: the mode to measure; with steady: one of the two quorum modes "
-                             "(quorum). With defaults: the mode to measure instead of the default")
+                        help="with quorum and idle: the mode to measure; with steady: in-sync or a quorum mode "
+                             "(in-sync). With defaults: the mode to measure instead of the default")
     parser.add_argument("--storage-shards", type=int, metavar="N", help="with defaults: the value of that directive")
     parser.add_argument("--cluster-size", type=int, metavar="N",
                         help="with idle and subscribe: nodes (120 and 100; a quarter of that with --quick)")

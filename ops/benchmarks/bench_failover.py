@@ -27,8 +27,7 @@ from benchmarks import bench_log, bench_peers, servers
 from benchmarks.bench_peers import Row
 
 IN_MEMORY = "quorum-memory"
-QUORUM_MODES = ("quorum", IN_MEMORY)
-GOVERNED_MODES = (*QUORUM_MODES, "in-sync")
+GOVERNED_MODES = ("quorum", IN_MEMORY, "in-sync")
 FAULTS = [(victim, fault) for victim in ("primary", "replica") for fault in ("killed", "frozen")]
 WRITE_INTERVAL = 0.02
 WRITE_TIMEOUT = 0.25

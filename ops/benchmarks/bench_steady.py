@@ -17,7 +17,7 @@ from benchmarks import bench_failover, bench_log, bench_peers, private_network, 
 from benchmarks.bench_peers import Row
 
 SECONDS, QUICK_SECONDS = 1200, 30
-SETUPS = {mode: bench_failover.SETUPS[mode.upper() + "-3"] for mode in bench_failover.QUORUM_MODES}
+SETUPS = {mode: bench_failover.Setup(mode + ", three copies", 1, 3, mode) for mode in bench_failover.GOVERNED_MODES}
 BUSY_PER_CORE = 4
 DISTURBANCE_INTERVAL = 7  # in seconds; the nodes take turns
 SNAPSHOT_KEYS = 500000
@@ -104,7 +104,7 @@ def endure(binary: str, mode: str, name: str, seconds: float) -> Row:
 
 def steady(options: argparse.Namespace) -> Row:
     binary, seconds = servers.built_node(), QUICK_SECONDS if options.quick else SECONDS
-    mode = options.write_commit if options.write_commit in SETUPS else "quorum"
+    mode = options.given_write_commit if options.given_write_commit in SETUPS else "in-sync"
     with contextlib.ExitStack() as stack:
         results = [stack.enter_context(private_network.started(endure, binary, mode, name, seconds))
                    for name in CONDITIONS if name in (options.only or CONDITIONS)]
