@@ -148,7 +148,7 @@ TEST(ReadLease, AWinnerReadsItsDeadlineAfterItsFlowsAreClosed) {
     shard.GetLease();
     shard.plane.DelayClosing(150);
     // The primary does not learn of the election, but its flows keep running.
-    shard.world.on_send = [](int, int to, bus::MessagePtr message) { return to == kPrimary ? nullptr : message; };
+    shard.world.on_send = [](int, int to, const auto& message) { return to == kPrimary ? nullptr : message; };
     shard.FailOver();
   });
 }

@@ -33,8 +33,8 @@ def _await_archive(stage: Stage) -> int:
 @step(FINAL)
 def start_older_source(stage: Stage) -> str:
     """Starts all nodes on older directories; the standby and the archive must keep the newer writes."""
+    assert stage.standby is not None
     fleet, standby, follower = stage.fleet, stage.standby, stage.site.follower
-    assert standby is not None
     older_cluster.copy_directories(fleet)
     follower.start()
     _await_archive(stage)
