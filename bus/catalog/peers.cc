@@ -44,6 +44,7 @@ void Peers::SetTopology(const Topology& topology) {
   // Topologies list the other members in the order of their IDs, so the hint saves each search.
   auto hint = peers_.begin();
   size_t listed = 0;
+  const int64_t now = host_->NowMs();
   for (const TopologyNode& node : topology.nodes) {
     if (node.handshake || node.id() == own_id_) continue;
     if (hint == peers_.end() || hint->second.identity != node.identity) hint = peers_.try_emplace(hint, node.id());
@@ -56,10 +57,15 @@ void Peers::SetTopology(const Topology& topology) {
     ++listed;
     // A primary that is flagged as failing because it has stalled still answers.
     const bool reachable = node.reachable() || (node.link_up && node.ping_sent_ms == 0);
-    if (reachable && !peer.reachable) first_probe_ms_ = peer.probe_ms = peer.backoff_ms = 0;
+    const bool failing = node.pfail || node.fail;
+    if ((reachable && !peer.reachable) || (peer.failing && !failing))
+      first_probe_ms_ = peer.probe_ms = peer.backoff_ms = 0;
+    peer.away = peer.HasBeenAway(now);
+    if (peer.reachable && !reachable) peer.lost_ms = now;
+    if (reachable) peer.pinged = node.ping_sent_ms != 0;
     peer.reachable = reachable;
     peer.leaving = node.leaving;
-    peer.failing = node.pfail || node.fail;
+    peer.failing = failing;
     peer.forgot_us = node.forgot_us;
     peer.owner = node.slot_count != 0;
   }
@@ -71,7 +77,8 @@ const Peer* Peers::Find(const std::string& id) const {
   return found == peers_.end() ? nullptr : &found->second;
 }
 
-const Peer* Peers::TakeStatus(const std::string& from, const proto::CatalogStatus& status) {
+const Peer* Peers::TakeStatus(const std::string& from, const proto::CatalogMessage& message) {
+  const proto::CatalogStatus& status = message.status();
   const auto found = peers_.find(from);
   const Ballot promised = Ballot::Of(status.promised()), version = Ballot::Of(status.version());
   if (found == peers_.end() || !promised.plausible() || !version.plausible() || promised < version) return nullptr;
@@ -87,6 +94,9 @@ const Peer* Peers::TakeStatus(const std::string& from, const proto::CatalogStatu
   peer.version = version;
   peer.contents = {status.users(), status.libraries()};
   peer.configured = status.configured();
+  if (version >= acceptor_->state().version) peer.away = false;
+  if (!message.wants_status() && message.body_case() == proto::CatalogMessage::BODY_NOT_SET)
+    peer.answered_ms = host_->NowMs();
   highest_promise_ = std::max(highest_promise_, promised);
   if (!status.has_reviewed()) peer.missed = peer.missed_next = {};  // it is off
   if (Ballot::Of(status.reviewed()) == peer.missed) peer.missed = std::exchange(peer.missed_next, {});
@@ -128,6 +138,8 @@ void Peers::Send(const std::string& to, proto::CatalogMessage message) {
   }
   host_->Send(to, Serialize(std::move(message)));
 }
+
+void Peers::Probe(const std::string& id) { Send(id, ProbeMessage()); }
 
 void Peers::SendToAll(const proto::CatalogMessage& message, const Filter& filter) {
   const std::string bytes = Serialize(message);
@@ -176,6 +188,7 @@ void Peers::NoteAcknowledged(Ballot version) {
   for (auto& [id, peer] : peers_) {
     if (peer.version >= version || peer.off() || !peer.missed_next.empty()) continue;
     (peer.missed.empty() ? peer.missed : peer.missed_next) = version;
+    Probe(id);
   }
 }
 
@@ -218,7 +231,7 @@ void Peers::ProbeDueMembers(int64_t now) {
       peer->backoff_ms = std::max(peer->backoff_ms, first_answer_ms);
     }
     peer->probe_ms = now + peer->backoff_ms;
-    Send(probe_cursor_, ProbeMessage());
+    Probe(probe_cursor_);
     if (--left == 0) return;
   }
   first_probe_ms_ = kNoProbe;
@@ -232,7 +245,7 @@ void Peers::Probe() {
   if (now >= first_probe_ms_) ProbeDueMembers(now);
   if (peers_.empty() || now >= first_probe_ms_ || now < idle_probe_ms_) return;
   idle_probe_ms_ = now + kIdleProbeMs;
-  if (NextToProbe(&idle_cursor_, kNoProbe) != nullptr) Send(idle_cursor_, ProbeMessage());
+  if (NextToProbe(&idle_cursor_, kNoProbe) != nullptr) Probe(idle_cursor_);
 }
 
 std::string Peers::Difference() const {

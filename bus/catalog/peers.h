@@ -20,6 +20,9 @@ struct Peer {
   // Whether this peer may still be the voter that `voter_token` identifies.
   bool MayBe(uint64_t voter_token) const { return !heard || token == voter_token; }
   std::string name() const;  // ip:port
+  // Whether a change may have been acknowledged without it since it last had this node's version. A link that is merely
+  // being replaced does not count.
+  bool HasBeenAway(int64_t now_ms) const { return away || failing || (!reachable && now_ms - lost_ms >= 500); }
 
   std::shared_ptr<const MemberIdentity> identity;
   uint64_t hash = 0;       // of its ID
@@ -28,7 +31,10 @@ struct Peer {
   bool reachable = false, leaving = false;
   bool failing = false;  // it is suspected or has failed
   bool forgot_us = false;
-  bool owner = false;  // the peer owns slots
+  bool owner = false;   // the peer owns slots
+  bool away = true;     // see HasBeenAway
+  int64_t lost_ms = 0;  // when it last became unreachable
+  bool pinged = true;   // A ping was unanswered in the last topology in which it was reachable.
 
   // Its latest CatalogStatus.
   bool heard = false, durable = false;
@@ -36,6 +42,7 @@ struct Peer {
   Ballot promised, version;
   Contents contents;
   uint64_t configured = 0;
+  int64_t answered_ms = -1;  // when it last answered a message of this node
 
   // `missed` is the first version that was acknowledged to a client before this peer had reported it. It is kept until
   // the peer confirms that it knows this. `missed_next` is the next such version.
@@ -53,9 +60,11 @@ class Peers {
   void SetTopology(const Topology& topology);
   // Records the status and returns its sender. Returns null if the sender is not a member, belongs to another cluster,
   // or has sent an invalid status.
-  const Peer* TakeStatus(const std::string& from, const proto::CatalogStatus& status);
+  const Peer* TakeStatus(const std::string& from, const proto::CatalogMessage& message);
   // Adds this node's status.
   void Send(const std::string& to, proto::CatalogMessage message);
+  // Asks for the member's status.
+  void Probe(const std::string& id);
   // Sends to the reachable members that may take part, or to those of them that `filter` accepts.
   using Filter = std::function<bool(const std::string& id, const Peer& peer)>;
   void SendToAll(const proto::CatalogMessage& message, const Filter& filter = nullptr);

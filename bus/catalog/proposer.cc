@@ -7,11 +7,8 @@
 
 namespace skein::bus::catalog {
 namespace {
-constexpr int64_t kLongestRequestMs = 60'000;
 // How long another node's round is left undisturbed.
 constexpr int64_t kYieldMs = 200;
-// How long a reply waits for reachable members beyond the quorum.
-constexpr int64_t kSpreadMs = 2000;
 // The wait for a turn ends at a random time, so that few nodes go ahead together.
 constexpr int64_t kLeastTurnWaitMs = kLongestTurnMs + kResendMs, kTurnWaitJitterMs = 1000;
 static_assert(kSpreadMs < kLongestTurnMs && kLeastTurnWaitMs + kTurnWaitJitterMs < kRequestTimeoutMs);

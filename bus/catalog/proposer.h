@@ -24,6 +24,9 @@ namespace skein::bus::catalog {
 inline constexpr size_t kMaxRequests = 16384;
 // For how long a request waits while the catalog makes no progress.
 inline constexpr int64_t kRequestTimeoutMs = 5000;
+inline constexpr int64_t kLongestRequestMs = 60'000;
+// How long a reply waits for reachable members beyond the quorum.
+inline constexpr int64_t kSpreadMs = 2000;
 
 struct Request {
   uint64_t fingerprint = 0;  // equal for identical requests

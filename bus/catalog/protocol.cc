@@ -36,7 +36,7 @@ Protocol::Protocol(Saved saved, const Topology& topology, uint64_t seed, Host* h
 
 void Protocol::Receive(const std::string& from, std::string_view bytes) {
   proto::CatalogMessage message;
-  const Peer* const peer = Parse(bytes, &message) ? peers_.TakeStatus(from, message.status()) : nullptr;
+  const Peer* const peer = Parse(bytes, &message) ? peers_.TakeStatus(from, message) : nullptr;
   if (peer == nullptr || peer->off()) return;
   const Ballot before = acceptor_.state().version;
   const bool fetched = catch_up_.HasAsked(from);

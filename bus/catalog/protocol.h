@@ -3,6 +3,7 @@
 #define SKEIN_BUS_CATALOG_PROTOCOL_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -74,6 +75,9 @@ class Protocol {
   // Whether every member that is not failing has reported.
   bool HeardFromAll() const;
   const Saved& saved() const { return acceptor_.saved(); }
+  const std::map<std::string, Peer>& peers() const { return peers_.all(); }
+  // Asks a member for its status.
+  void Probe(const std::string& id) { peers_.Probe(id); }
 
   // Returns the reply that a node with cluster-shared-state off sends to a message, or "" if no reply is needed.
   static std::string Decline(std::string_view bytes);

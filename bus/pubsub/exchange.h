@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "bus/api/withheld_members.h"
 #include "bus/pubsub/batch.h"
 #include "bus/pubsub/own_interest.h"
 #include "storage/base/mutex.h"
@@ -54,6 +55,8 @@ class Exchange {
 
   OwnInterest& interest() { return interest_; }
   ChannelCounts& subscribed() { return interest_.subscribed(); }
+  // Messages for these members wait.
+  WithheldMembers& withheld() { return withheld_; }
 
   // ---- The loops
   // Call before the bus starts.
@@ -101,6 +104,7 @@ class Exchange {
   const int64_t created_ms_;
   LoopHooks hooks_;
   OwnInterest interest_;
+  WithheldMembers withheld_;
   ParcelQueue departures_{kMaxQueuedBytes}, arrivals_{kMaxArrivedBytes};
   std::atomic<bool> peer_full_{false}, loops_behind_{false};
   std::atomic<uint64_t> sent_{0}, marked_{0}, delivered_{0};  // see Parcel::number

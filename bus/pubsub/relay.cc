@@ -117,7 +117,7 @@ void Relay::PumpReady(int64_t now_ms, int64_t* budget) {
       ++connecting_;
       peer->out.Dial(link);
     }
-    if (peer->out.Pump(now_ms, budget)) MakeReady(peer);
+    if (!parts_.exchange->withheld().Contains(peer->id) && peer->out.Pump(now_ms, budget)) MakeReady(peer);
     if (peer->out.needs_ticks()) ScheduleTick(peer);
   }
 }

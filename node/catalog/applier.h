@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "bus/api/withheld_members.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/catalog/entries.h"
@@ -42,6 +43,7 @@ struct CatalogParts {
   std::function<void(bool shares)> imply_sharing;
   // Lets the commands that wait for the shared state try again.
   std::function<void()> wake_commands;
+  bus::WithheldMembers* withheld;
 };
 
 class CatalogApplier {

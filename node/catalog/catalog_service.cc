@@ -31,7 +31,10 @@ void CatalogService::Publish(const CatalogReport& report) {
   if (settled || report.state == "off") settling_.End();
   may_forward_.store(report.vouches, std::memory_order_release);
   // The runner reports at every tick, so a waiting command also learns that the settling period has ended.
-  if (!settled_.exchange(settled, std::memory_order_acq_rel) && running_) parts_.wake_commands();
+  const bool was_settled = settled_.exchange(settled, std::memory_order_acq_rel);
+  const int64_t was_current_until_ms = current_until_ms_.exchange(report.current_until_ms, std::memory_order_acq_rel);
+  const bool returned = report.current_until_ms != 0 && was_current_until_ms <= ReadMonoMs();
+  if ((!was_settled || returned) && running_) parts_.wake_commands();
 }
 
 bool CatalogService::IsSettling() {

@@ -56,6 +56,8 @@ bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv) {
   return IsSharedChange(*config, spec, argv) || IsFailingLogin(node, spec.name, argv);
 }
 
+bool KnowsCurrentUsers(Node& node, int64_t now_ms) { return now_ms < node.catalog()->current_until_ms(); }
+
 bool NamesSharedSetting(const Config& config, Args argv) {
   for (size_t i = 2; i < argv.size(); i += 2) {
     const Directive* const directive = FindDirective(argv[i]);

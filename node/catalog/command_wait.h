@@ -2,6 +2,8 @@
 #ifndef SKEIN_NODE_CATALOG_COMMAND_WAIT_H_
 #define SKEIN_NODE_CATALOG_COMMAND_WAIT_H_
 
+#include <cstdint>
+
 #include "node/api/call.h"
 #include "node/api/command.h"
 #include "node/api/node.h"
@@ -12,6 +14,9 @@ namespace skein::node {
 // Whether this command is to be tried again later, because it would now fail, or make a change that the cluster's
 // state then replaces. Its arity must have been checked.
 bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv);
+
+// Whether no revocation can have been acknowledged without this node. Otherwise writes wait.
+bool KnowsCurrentUsers(Node& node, int64_t now_ms);
 
 // Whether the cluster's state may have a value for one of the directives of this CONFIG SET.
 bool NamesSharedSetting(const Config& config, Args argv);

@@ -1,6 +1,7 @@
 #include "node/catalog/runner.h"
 
 #include <algorithm>
+#include <memory>
 #include <random>
 #include <vector>
 
@@ -33,6 +34,14 @@ std::string_view StageName(Stage stage) {
 bool HasLeft(const bus::Topology* before, const bus::Topology& now) {
   if (before == nullptr) return now.cluster_id.empty();
   return !before->cluster_id.empty() && (before->cluster_id != now.cluster_id || before->me().id() != now.me().id());
+}
+
+// A deletion that is repeated finds nothing to change, but its reply promises as much as the first one.
+bool MayRevoke(const CatalogEntries& entries, const CatalogEntries& changes, bool repeated) {
+  const auto of_existing_user = [&](const auto& change) {
+    return change.first.starts_with(kUserPrefix) && entries.contains(change.first);
+  };
+  return (repeated && changes.empty()) || std::ranges::any_of(changes, of_existing_user);
 }
 
 }  // namespace
@@ -77,6 +86,7 @@ absl::Status CatalogRunner::Open(uint64_t noted_round) {
   if (loaded_.state.empty()) return absl::OkStatus();
   provisional_ = baseline_->Proposal(loaded_.state.entries);
   applier_->RestoreUsers(EntriesAtStart());
+  report_.current_until_ms = 0;
   Describe(loaded_.state);
   return absl::OkStatus();
 }
@@ -107,9 +117,8 @@ void CatalogRunner::Follow() {
     if (noted_round_ != 0) file_.MarkOff();
     Discard("cluster-shared-state is off");
   } else if (protocol_.has_value() && saved.restore_token != topology->restore_token) {
-    protocol_->Stop("this node has noticed that its directory was restored");
     loaded_ = saved;
-    protocol_.reset();
+    End("this node has noticed that its directory was restored");
   }
   if (protocol_.has_value()) {
     if (topology != topology_) protocol_->SetTopology(*topology);
@@ -132,7 +141,14 @@ void CatalogRunner::Begin(const bus::Topology& topology) {
   std::random_device random;
   protocol_.emplace(std::exchange(loaded_, {}), topology, uint64_t{random()} << 32 | random(), static_cast<Host*>(this),
                     past);
+  guard_.emplace(&*protocol_, static_cast<Host*>(this));
   for (auto& [until_ms, request] : std::exchange(early_, {})) Submit(std::move(request));
+}
+
+void CatalogRunner::End(const std::string& why) {
+  Stop(why);
+  guard_.reset();
+  protocol_.reset();
 }
 
 void CatalogRunner::NoteRound(uint64_t round) {
@@ -143,8 +159,7 @@ void CatalogRunner::NoteRound(uint64_t round) {
 void CatalogRunner::Discard(const std::string& why) {
   // A node that has only asked whether its cluster shares has nothing to keep.
   const bool only_asked = !report_.active && !parts_.node->config()->cluster_shared_state_given;
-  Stop(why);
-  protocol_.reset();
+  End(why);
   loaded_ = {};
   applier_->Forget();
   baseline_->Forget();
@@ -157,7 +172,10 @@ void CatalogRunner::Discard(const std::string& why) {
 }
 
 void CatalogRunner::Stop(const std::string& why) {
-  if (protocol_.has_value()) protocol_->Stop(why);
+  if (protocol_.has_value()) {
+    protocol_->Stop(why);
+    guard_->Stop(why);
+  }
   for (const auto& [until_ms, request] : std::exchange(early_, {})) request.done(absl::UnavailableError(why));
 }
 
@@ -174,13 +192,19 @@ void CatalogRunner::Submit(CatalogRequest request) {
     return;
   }
   if (request.changes_libraries) applier_->ExpectLibraryChange();
-  const auto done = [this, waiting = waiting_clients_.insert(request.client_id),
-                     reply = std::move(request.done)](const absl::Status& status) {
+  const auto reply = [this, waiting = waiting_clients_.insert(request.client_id),
+                      done = std::move(request.done)](const absl::Status& status) {
     waiting_clients_.erase(waiting);
-    reply(status);
+    done(status);
   };
-  const auto edit = [edit = std::move(request.edit)](const CatalogEntries& entries, bool repeated) {
+  const auto revokes = std::make_shared<bool>(false);
+  const auto done = [this, reply, revokes, of_client = request.client_id != 0,
+                     submitted_ms = NowMs()](const absl::Status& status) {
+    status.ok() && of_client&&* revokes ? guard_->AwaitMembers(submitted_ms, reply) : reply(status);
+  };
+  const auto edit = [edit = std::move(request.edit), revokes](const CatalogEntries& entries, bool repeated) {
     absl::StatusOr<CatalogEntries> changes = edit(entries, repeated);
+    *revokes = changes.ok() && MayRevoke(entries, *changes, repeated);
     if (changes.ok()) DeletedUsers::Record(entries, &*changes);
     return changes;
   };
@@ -252,6 +276,7 @@ int64_t CatalogRunner::Tick() {
     OfferIndexes();
     ProposeOwnChanges();
     protocol_->Tick();
+    guard_->Tick(topology_->ok, parts_.node->config()->cluster_node_timeout);
     if (std::exchange(proposal_decided_, false)) FinishOwnChanges();
     applier_->PollLibraries(/*wait_ms=*/0);
   }
@@ -315,6 +340,8 @@ void CatalogRunner::Report() {
   report_.blocked = stage == Stage::kBlocked && protocol_->HeardFromAll();
   report_.vouches = (informed_ || never_forms) && !lacks_state;
   report_.joining = enabled_ && (forgotten || !report_.active) && !report_.vouches;
+  report_.current_until_ms = running && report_.active ? guard_->current_until_ms() : INT64_MAX;
+  parts_.withheld->Set(running ? guard_->Withheld() : std::set<std::string>());
   publish_(report_);
 }
 
@@ -338,6 +365,16 @@ void CatalogRunner::Apply(const bus::catalog::State& state, const bus::catalog::
   LOG_IF(INFO, first) << "shared state: this node now has the users, settings and functions of the cluster";
   baseline_->OnVersion(state.entries, first);
   applier_->Apply(state.entries, changes, first, WaitingClients());
+  std::vector<std::string> users;
+  for (const auto& [key, value] : changes) {
+    if (key.starts_with(kUserPrefix)) users.push_back(key);
+  }
+  if (!users.empty()) {
+    // This must precede the status that confirms the change.
+    guard_->OnUsersChanged();
+    parts_.withheld->Set(guard_->Withheld());
+    if (guard_->Resuming()) OnLate(users);
+  }
   Describe(state);
 }
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "bus/catalog/protocol.h"
+#include "bus/catalog/revocation_guard.h"
 #include "node/catalog/applier.h"
 #include "node/catalog/catalog_file.h"
 #include "node/catalog/catalog_service.h"
@@ -48,6 +49,7 @@ class CatalogRunner final : private bus::catalog::Host {
   bus::catalog::Entries OwnEntries() override;
 
   void Begin(const bus::Topology& topology);
+  void End(const std::string& why);
   void Discard(const std::string& why);
   void ReviewImpliedSharing();
   void OfferIndexes();
@@ -68,6 +70,7 @@ class CatalogRunner final : private bus::catalog::Host {
   CatalogFile file_;
   bus::catalog::Saved loaded_;  // until the protocol takes it
   std::optional<bus::catalog::Protocol> protocol_;
+  std::optional<bus::catalog::RevocationGuard> guard_;  // it exists together with the protocol
   bool enabled_ = false;
   ImpliedSharing implied_;
   bus::TopologyPtr topology_;

@@ -39,7 +39,7 @@ LoopImpl::LoopImpl(ReplicationHost* node, SharedParts* shared, const Services& s
                const ClientSession* const s = connections_.Find(id);
                return s == nullptr ? nullptr : &s->st;
              }),
-      executor_(&loop_, this, node, &locks_, &home_, &memory_, &meter_, AwaitsSharedState),
+      executor_(&loop_, this, node, &locks_, &home_, &memory_, &meter_, {AwaitsSharedState, KnowsCurrentUsers}),
       connections_(&loop_, &shared->placement, &shared->client_memory, &dispatcher_),
       publisher_(&loop_, &outbox_, &home_, &connections_, [this] { return forwarder_.AwaitsRemoteReceivers(); }),
       replication_(node, &loop_, &locks_, &home_, &commits_, &meter_, &services.replication->role(),

@@ -110,7 +110,8 @@ CatalogParts NodeImpl::MakeCatalogParts() {
           .secrets = [this](const bus::Topology* topology,
                             std::string_view node_id) { return credentials().SecretsWith(topology, node_id); },
           .imply_sharing = [this](bool shares) { loops().Post(0, [this, shares] { settings_.ImplySharing(shares); }); },
-          .wake_commands = [this] { shared_.loops.NotifyProgress(); }};
+          .wake_commands = [this] { shared_.loops.NotifyProgress(); },
+          .withheld = &shared_.broker.exchange().withheld()};
 }
 
 void NodeImpl::ReviewDescriptors() {

@@ -63,8 +63,9 @@ struct State {
   LoopStats& stats() const { return executor.loop_->stats(); }
   const storage::Saver* saver() const { return executor.saver_; }
   bool AwaitsSharedState(const ShardWork& work) const {
-    return executor.awaits_shared_state_(*executor.node_, *work.spec, work.argv);
+    return executor.shared_state_.awaited_by(*executor.node_, *work.spec, work.argv);
   }
+  bool KnowsUsers() const { return executor.KnowsUsers(); }
   bool shares_locks() const { return executor.shared_.active(); }
   // Other loops keep changing what the log's answer depends on, so a lane asks only once for a batch. A snapshot is
   // asked before each write, because a small command can make it copy large values.

@@ -304,6 +304,14 @@ inline constexpr Reason kReasons[] = {
               (r.work.queued.empty() ? answers({r.work.spec, {}}) : std::ranges::any_of(r.work.queued, answers)) &&
               r.Refuse(kLacksCopy);
      }},
+    // A primary that has been away must not show new data to a login that was revoked meanwhile.
+    {.sampled = kPerWrite, .raised = [](const State& s) { return !s.KnowsUsers(); },
+     .at = kAtStart,
+     .stops = [](Request& r) {
+       if (!r.work.may_write() || r.KnowsUsers()) return false;
+       const bus::Topology* const topology = r.shard().gate.routing->topology();
+       return topology != nullptr && topology->ok && topology->me().primary && r.Hold();
+     }},
 
     // ---- Other refusals
     {.at = kAtQueue,

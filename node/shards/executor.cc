@@ -73,7 +73,7 @@ const CommandSpec& JudgedAs(uint32_t flags) {
 }
 
 Executor::Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, HomeShards* home, MemoryLimit* memory,
-                   CommandMeter* meter, SharedStateTest awaits_shared_state)
+                   CommandMeter* meter, SharedStateTests shared_state)
     : loop_(loop),
       api_(api),
       node_(node),
@@ -83,7 +83,7 @@ Executor::Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, Ho
       memory_(memory),
       lane_memory_(loop, locks, home, memory),
       meter_(meter),
-      awaits_shared_state_(awaits_shared_state),
+      shared_state_(shared_state),
       cluster_(loop->config().cluster_enabled),
       sharded_(Sharded(loop->config())) {}
 
@@ -93,6 +93,12 @@ bool Executor::CheckLease() {
   const int64_t now = loop_->now_mono_ms();
   if (node_->bus()->writable_until_ms() <= now) return false;
   lease_checked_ms_ = now;
+  return true;
+}
+
+bool Executor::CheckUsers() {
+  if (!shared_state_.knows_users(*node_, loop_->now_mono_ms())) return false;
+  users_checked_ms_ = loop_->now_mono_ms();
   return true;
 }
 

@@ -34,12 +34,15 @@ struct State;
 
 class Executor {
  public:
-  // Whether a command has to wait for the shared state, which only node/catalog can tell.
-  using SharedStateTest = bool (*)(Node& node, const CommandSpec& spec, Args argv);
+  // What only node/catalog can tell. See node/catalog/command_wait.h.
+  struct SharedStateTests {
+    bool (*awaited_by)(Node& node, const CommandSpec& spec, Args argv);
+    bool (*knows_users)(Node& node, int64_t now_ms);
+  };
 
   // `api` is what commands get as Call::loop.
   Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, HomeShards* home, MemoryLimit* memory,
-           CommandMeter* meter, SharedStateTest awaits_shared_state);
+           CommandMeter* meter, SharedStateTests shared_state);
   // Call it after the data set has been replaced.
   void Reset() { saver_ = node_->data().saver(); }
   // Whether replies wait for their commit point.
@@ -156,6 +159,8 @@ class Executor {
   friend struct admission::State;
 
   bool CheckLease();
+  bool KnowsUsers() { return !cluster_ || users_checked_ms_ == loop_->now_mono_ms() || CheckUsers(); }
+  bool CheckUsers();
   void AfterWrite(ShardHost& host) { shared_.active() ? AfterWrite(*shared_.lane(host)) : memory_->AfterWrite(host); }
   // Outside of a sharded cluster, the keys of one command may be in any slots, as may those of SORT's patterns.
   bool SpansSlots(const CommandSpec& spec, bool multiple_keys) const {
@@ -174,11 +179,12 @@ class Executor {
   MemoryLimit* const memory_;
   LaneMemory lane_memory_;
   CommandMeter* const meter_;
-  const SharedStateTest awaits_shared_state_;
+  const SharedStateTests shared_state_;
   const bool cluster_, sharded_;
   const storage::Saver* saver_ = nullptr;
   bool gating_ = false;
   int64_t lease_checked_ms_ = -1;  // when the node last had its lease
+  int64_t users_checked_ms_ = -1;  // when it last knew the current users
   Unit unit_;
   LogPoints observed_;
 };

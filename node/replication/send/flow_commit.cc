@@ -1,8 +1,9 @@
-// The primary's end of a flow: reports the commit point, and keeps later records from nodes outside the cluster.
+// The primary's end of a flow: reports the commit point, and keeps later records from those who must not have them.
 #include <algorithm>
 #include <string>
 #include <utility>
 
+#include "node/catalog/catalog_service.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/send/flow_sender.h"
 
@@ -12,6 +13,11 @@ void FlowSender::NoteMembership() {
   const Routing& routing = loop_->home().routing();
   external_ = routing.topology() != nullptr && flow_.request.term == 0 &&
               std::ranges::none_of(routing.topology()->nodes, [&](const auto& node) { return node.id() == replica(); });
+}
+
+bool FlowSender::Withheld() const {
+  const CatalogService* const catalog = loop_->node().catalog();
+  return catalog != nullptr && catalog->Withholds(replica());
 }
 
 // Without write-commit quorum, or while too few copies are in sync, the commit itself may wait for this replica.

@@ -157,7 +157,7 @@ bool FlowSender::RunOn(LoopReplication* delegate, bool readable) {
     blocked_ = false;  // TLS may have had to read first
     Read();
   }
-  if (!blocked_) Transmit();
+  if (!blocked_ && !Withheld()) Transmit();  // The home loop closes a withheld flow.
   loop_ = home;
   return drained();
 }

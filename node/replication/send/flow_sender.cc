@@ -25,6 +25,7 @@ namespace {
 constexpr uint64_t kFrameBytes = 256u << 10, kSendBytes = 1u << 20;
 constexpr size_t kPieces = 8;
 constexpr std::string_view kLogReplaced = "the log has been replaced";
+constexpr std::string_view kLacksUsers = "the replica has yet to report that it has the current users";
 
 }  // namespace
 
@@ -135,6 +136,7 @@ void FlowSender::Start() {
   if (log == nullptr || host_->loading() || asks_only || !loop_->node().shards().units().all_complete()) {
     return Refuse("LOADING the shard is being synchronized with its own primary, or has no log; try again");
   }
+  if (Withheld()) return Refuse("LOADING " + std::string(kLacksUsers) + "; try again");
   if (const uint8_t needed = host_->needed_level(); needed > LevelOf(flow_version()))
     return Refuse(ReplicaTooOld(needed));
   if (flow_.request.term != 0) {
@@ -396,6 +398,7 @@ void FlowSender::AddMessages() {
 
 void FlowSender::Send() {
   const Delegation::Hold hold(delegation_);
+  if (Withheld()) return Close(kLacksUsers);
   if (!closed_) UpdateSendLimit();
   if (lent_) return KeepLimit();
   if (!online_ || closed_) return;

@@ -162,6 +162,8 @@ class FlowSender {
   void CountOutput();
   // ---- flow_commit.cc
   void NoteMembership();
+  // Whether the replica may still accept a login that has been revoked.
+  bool Withheld() const;
   void UpdateSendLimit();
   // How many bytes from the cursor on may be sent.
   uint64_t Sendable() const;

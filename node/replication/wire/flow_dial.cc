@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "bus/link/socket.h"
-#include "node/catalog/catalog_service.h"
 #include "node/catalog/member_login.h"
 #include "node/config/tls_only.h"
 #include "node/replication/loop_replication.h"
@@ -66,10 +65,6 @@ void FlowDial::Fail(const std::string& why, Reason reason) {
 
 void FlowDial::Start() {
   callbacks_.state(FlowState::kConnecting);
-  // A password that was revoked while this node was down must not read what has been written since.
-  CatalogService* const catalog = loop_->node().catalog();
-  if (catalog != nullptr && catalog->IsSettling() && catalog->report().active)
-    return Fail("this node is still comparing its users with those of the cluster", Reason::kNotReady);
   if (!Dialer::IsAddress(upstream_.host)) return loop_->names().Find(upstream_.host, self_);
   addresses_ = {upstream_.host};
   Connect();

@@ -5,7 +5,6 @@ import os
 import pathlib
 import shutil
 import signal
-import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -16,7 +15,6 @@ import resp
 from conftest import skein_only
 from support import clusters, doctor, harness, http_port, proxies
 from support.logins import accepts, log_in_as
-from support.quorum import await_in_sync, await_writable
 from support.shared_state import EVERYTHING, SHARED, await_status, status
 from support.waits import await_that
 
@@ -260,7 +258,7 @@ def test_a_new_voter_is_counted_only_when_the_former_voters_are_not_needed(make_
 
 @pytest.mark.slow
 def test_a_node_that_was_too_slow_for_a_change_closes_the_logins_that_it_refuses(make_node: MakeNode) -> None:
-    first, _, slow = form(make_node, "PSS", cluster_node_timeout=60000)
+    first, _, slow = form(make_node, "PSS", cluster_node_timeout=3000)
     first.call("ACL", "SETUSER", "app", "on", ">old", *EVERYTHING)
     with log_in(slow.port, "app", "old") as client:
         slow.freeze()
@@ -401,43 +399,3 @@ def test_a_user_cannot_undo_its_revocation_on_a_node_that_has_missed_it(make_nod
             client.reply()
     late.call("CLUSTER", "SHARED-STATE", "DUMP")  # This request is decided after the other one.
     assert others[0].call("ACL", "LIST") == users
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("sharding", ["yes", "no"])
-@pytest.mark.parametrize("user", ["app", "default"])
-@pytest.mark.parametrize("was_primary", [False, True])
-def test_a_restarted_node_shows_no_new_data_to_a_revoked_login(make_node: MakeNode, sharding: str, user: str,
-                                                               was_primary: bool) -> None:
-    """The default user has no password at first, so its clients never log in."""
-    nodes = clusters.form([make_node(**SHARED, cluster_sharding=sharding, write_commit="in-sync") for _ in range(3)],
-                          "P00")
-    await_status(nodes, state="active", voters=3)
-    await_in_sync(*nodes)
-    node = nodes[0 if was_primary else 1]
-    nodes[0].call("SET", "key", "earlier")
-    nodes[0].call("ACL", "SETUSER", "app", "on", ">old", *EVERYTHING)
-    await_that(lambda: accepts(node, "app", "old"))
-    node.kill()
-    primary = await_that(lambda: next((one for one in nodes if one is not node and one.call("ROLE")[0] == b"master"),
-                                      None))
-    await_writable(primary)
-    with primary.client() as client:
-        client.call("ACL", "SETUSER", user, "resetpass", ">new")
-        client.pipeline([["AUTH", user, "new"]])
-        client.call("SET", "key", "later")
-
-    def is_refused() -> bool:
-        """It connects while the node is still loading, and reads until the connection is closed."""
-        with contextlib.suppress(OSError), node.client() as client:
-            if user == "app" and str(client.pipeline([["AUTH", "app", "old"]])[0]).startswith("WRONGPASS"):
-                return True
-            while not str(value := client.pipeline([["READONLY"], ["GET", "key"]])[1]).startswith("NOAUTH"):
-                assert value != b"later" and time.monotonic() < deadline
-            return True
-        return False
-
-    node.launch()
-    deadline = time.monotonic() + 20
-    while not is_refused():  # The window is short, so there is no pause.
-        assert time.monotonic() < deadline

@@ -114,8 +114,11 @@ def missing_changes(nodes: list[harness.Node]) -> Iterator[harness.Node]:
         stale.call("ACL", "SETUSER", name, "on", ">old", *EVERYTHING)
     stale.call("CLUSTER", "SAVECONFIG")
     stale.kill()
+    # The replies wait until the primary is suspected.
+    others[0].call("CONFIG", "SET", "cluster-node-timeout", 2000)
     for name, change in CHANGES.items():
         others[0].call("ACL", "SETUSER", name, *change.split())
+    others[0].call("CONFIG", "SET", "cluster-node-timeout", 60000)
     for other in others:
         other.freeze()
     yield stale.start()

@@ -1,0 +1,126 @@
+#include "bus/catalog/revocation_guard.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace skein::bus::catalog {
+namespace {
+
+// The least time without a tick that counts as a pause.
+constexpr int64_t kPauseMs = 1000;
+// For this long after a pause, a node may be working off old messages.
+constexpr int64_t kResumeMs = 5000;
+
+bool IsAbsent(const Peer& peer) { return peer.failing && !peer.reachable; }
+
+// Its link has ended without a timeout, as when its process ends. All members notice that at once, and withhold it.
+bool HasHungUp(const Peer& peer, int64_t now_ms) {
+  return !peer.reachable && !peer.pinged && now_ms - peer.lost_ms >= kPauseMs;
+}
+
+}  // namespace
+
+RevocationGuard::RevocationGuard(Protocol* protocol, Host* host)
+    : protocol_(protocol),
+      host_(host),
+      users_version_(version()),
+      returning_(!version().empty()),
+      ticked_ms_(host->NowMs()),
+      absence_ms_(kPauseMs) {}
+
+// A member without a state has its own users, which no change of the catalog revokes.
+bool RevocationGuard::Lacks(const std::string& id, const Peer& peer, Ballot wanted) const {
+  const bool shares = peer.heard ? !peer.version.empty() : protocol_->saved().state.voters.contains(id);
+  return shares && !peer.forgot_us && peer.version < wanted;
+}
+
+std::set<std::string> RevocationGuard::Withheld() const {
+  std::set<std::string> ids;
+  const int64_t now = host_->NowMs();
+  for (const auto& [id, peer] : protocol_->peers()) {
+    if (peer.HasBeenAway(now) && Lacks(id, peer, users_version_)) ids.insert(id);
+  }
+  return ids;
+}
+
+bool RevocationGuard::Resuming() const {
+  const int64_t now = host_->NowMs();
+  return now >= ticked_ms_ + absence_ms_ || now < resuming_until_ms_;
+}
+
+// A faster request has had the reports of all reachable members, possibly on the node whose round has answered it.
+void RevocationGuard::AwaitMembers(int64_t submitted_ms, Done done) {
+  const int64_t now = host_->NowMs();
+  replies_.push_back({version(), now - submitted_ms >= kSpreadMs, now + kLongestRequestMs, std::move(done)});
+}
+
+void RevocationGuard::Stop(const std::string& why) {
+  for (const Reply& reply : std::exchange(replies_, {})) reply.done(absl::DeadlineExceededError(why));
+}
+
+void RevocationGuard::Tick(bool serving, int64_t node_timeout_ms) {
+  const int64_t now = host_->NowMs();
+  if (now >= std::exchange(ticked_ms_, now) + absence_ms_) {
+    returning_ = true;
+    returned_ms_ = now;
+    resuming_until_ms_ = now + kResumeMs;
+  }
+  absence_ms_ = std::max(kPauseMs, node_timeout_ms / 2);
+  std::set<std::string> awaited = Withheld();
+  TendReplies(&awaited);
+  TendReturn(serving, &awaited);
+  std::erase_if(awaited, [this](const std::string& id) { return !protocol_->peers().at(id).reachable; });
+  if (awaited.empty() || now < probe_ms_) return;
+  probe_ms_ = now + kResendMs;
+  for (const std::string& id : awaited) protocol_->Probe(id);
+}
+
+void RevocationGuard::TendReplies(std::set<std::string>* awaited) {
+  for (; !replies_.empty(); replies_.pop_front()) {
+    Reply& reply = replies_.front();
+    const Peer* late = nullptr;
+    for (const auto& [id, peer] : protocol_->peers()) {
+      if (IsAbsent(peer) || (!peer.owner && HasHungUp(peer, ticked_ms_)) || !Lacks(id, peer, reply.version)) continue;
+      reply.thorough |= !peer.reachable || peer.HasBeenAway(ticked_ms_);
+      if (!reply.thorough) continue;
+      late = &peer;
+      awaited->insert(id);
+    }
+    if (late != nullptr && ticked_ms_ < reply.deadline_ms) return;
+    reply.done(late == nullptr ? absl::OkStatus()
+                               : absl::DeadlineExceededError(absl::StrCat(late->name(), " has not applied it")));
+  }
+}
+
+void RevocationGuard::TendReturn(bool serving, std::set<std::string>* awaited) {
+  if (serving && !returning_) return;
+  const State& state = protocol_->saved().state;
+  // Together with this node, that many voters include one of every majority.
+  const size_t witnesses = state.voters.empty() ? 0 : (state.voters.size() - 1) / 2;
+  size_t present = 0, answered = 0;
+  bool behind = false;
+  std::set<std::string> silent;
+  for (const auto& [id, peer] : protocol_->peers()) {
+    if (IsAbsent(peer) || peer.forgot_us || !state.voters.contains(id)) continue;
+    ++present;
+    behind |= peer.reachable && peer.version > state.version;
+    if (returned_ms_ < 0 ? peer.heard : peer.answered_ms >= returned_ms_) {
+      ++answered;
+    } else if (returned_ms_ >= 0) {
+      silent.insert(id);
+    }
+  }
+  if (!serving && present < witnesses) {
+    returning_ = true;
+    returned_ms_ = ticked_ms_;
+  } else if (!behind && answered >= std::min(witnesses, present)) {
+    returning_ = false;
+  } else if (returning_) {
+    awaited->merge(silent);
+  }
+}
+
+}  // namespace skein::bus::catalog

@@ -1,0 +1,66 @@
+// Keeps what is written after a revocation away from the nodes that have missed it (README.md).
+#ifndef SKEIN_BUS_CATALOG_REVOCATION_GUARD_H_
+#define SKEIN_BUS_CATALOG_REVOCATION_GUARD_H_
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <set>
+#include <string>
+
+#include "absl/status/status.h"
+#include "bus/catalog/protocol.h"
+
+namespace skein::bus::catalog {
+
+class RevocationGuard {
+ public:
+  using Done = std::function<void(const absl::Status&)>;
+
+  // `protocol` and `host` must outlive this object.
+  RevocationGuard(Protocol* protocol, Host* host);
+
+  // The present version has changed a user.
+  void OnUsersChanged() { users_version_ = version(); }
+  // A revocation that was submitted at `submitted_ms` has been chosen. Calls `done` with OK when every member has
+  // applied it or is suspected, and with DeadlineExceeded if one takes too long.
+  void AwaitMembers(int64_t submitted_ms, Done done);
+  // Call after Protocol::Tick. `serving` is the node's cluster_state.
+  void Tick(bool serving, int64_t node_timeout_ms);
+  // Answers the requests that are left.
+  void Stop(const std::string& why);
+
+  // The members that have been away, and have not yet reported the last change of a user.
+  std::set<std::string> Withheld() const;
+  // Until this time, no revocation can have been acknowledged without this node. After it, writes must wait.
+  int64_t current_until_ms() const { return returning_ ? 0 : ticked_ms_ + absence_ms_; }
+  // Whether this node has just been paused, so that the messages that it receives may be old.
+  bool Resuming() const;
+
+ private:
+  struct Reply {
+    Ballot version;
+    bool thorough;  // false if all reachable members are known to have the version
+    int64_t deadline_ms;
+    Done done;
+  };
+
+  Ballot version() const { return protocol_->saved().state.version; }
+  bool Lacks(const std::string& id, const Peer& peer, Ballot wanted) const;
+  // These two add the members whose status they need to `awaited`.
+  void TendReplies(std::set<std::string>* awaited);
+  void TendReturn(bool serving, std::set<std::string>* awaited);
+
+  Protocol* const protocol_;
+  Host* const host_;
+  Ballot users_version_;
+  std::deque<Reply> replies_;
+  bool returning_;
+  int64_t returned_ms_ = -1;  // only later answers count; -1 if this node has not been away since it started
+  int64_t ticked_ms_, absence_ms_;
+  int64_t resuming_until_ms_ = 0, probe_ms_ = 0;
+};
+
+}  // namespace skein::bus::catalog
+
+#endif  // SKEIN_BUS_CATALOG_REVOCATION_GUARD_H_
