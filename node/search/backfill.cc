@@ -1,6 +1,7 @@
 #include "node/search/backfill.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 #include <vector>
 
@@ -44,11 +45,15 @@ bool Backfill::MayExceedFreeMemory(uint64_t growth, const IndexSet& indexes, con
   // The estimate needs a sample. It is not needed as long as other writes are what has taken the free memory.
   if (grown < room.limit / 32 || grown + growth <= *initial_free_bytes_) return true;
   const BackfillSummary scan = indexes.live().at(targets_.begin()->first)->backfill();
-  const double remaining = static_cast<double>(grown) * static_cast<double>(scan.total - scan.scanned) /
-                           static_cast<double>(std::max<uint64_t>(1, scan.scanned));
+  // An index of real text grows more slowly than its documents, because ever fewer words are new.
+  constexpr double kGrowthExponent = 0.75;
+  const double factor = static_cast<double>(scan.total) / static_cast<double>(std::max<uint64_t>(1, scan.scanned));
+  const double remaining = static_cast<double>(grown) * (std::pow(factor, kGrowthExponent) - 1);
   if (!room.evicts) return remaining <= static_cast<double>(room.spare_bytes());
-  const uint64_t affordable = std::max(room.limit / 2, std::min(*initial_free_bytes_, room.limit) + room.limit / 8);
-  return static_cast<double>(grown) + remaining <= static_cast<double>(affordable);
+  // What the index has taken already does not count, so a backfill that has begun to evict keys tends to finish.
+  const uint64_t free = std::min(*initial_free_bytes_, room.limit) + room.limit / 8;
+  const uint64_t affordable = std::max(room.limit / 2, free - std::min(free, grown));
+  return remaining <= static_cast<double>(affordable);
 }
 
 Backfill::Result Backfill::Visit(size_t keys, const IndexSet& indexes, const Room& room) {

@@ -68,7 +68,6 @@ class MemoryPool {
     bool has_pool() const { return terms_.pool != nullptr; }
     // Whether the query has failed only because it needs the turn.
     bool needs_turn() const { return needs_turn_; }
-    void ReleaseTurn() { terms_.turn = nullptr; }
 
    private:
     Terms terms_;

@@ -78,6 +78,9 @@ class SearchJob {
   void Schedule(SearchClock::time_point deadline, std::function<void()> wake);
   void set_began(SearchClock::time_point began) { began_ = began; }
 
+  // Counts the parsed query, which can take a hundred times the size of its text. Call it before the job is shared.
+  void ChargeQuery() { parsed_.Set(query_memory()); }
+
   Step next() const { return budget_.ok() ? next_ : Step::kReply; }
   void Read(const search::Index& index) { Advance(OnRead(index)); }
   void Load(DocumentSource& documents) { Advance(OnLoad(documents)); }
@@ -85,7 +88,6 @@ class SearchJob {
   void Reply(ReplyWriter* reply);
   bool failed() const { return !budget_.ok(); }
   bool needs_turn() const { return share_.needs_turn() && repeatable(); }
-  void ReleaseTurn() { share_.ReleaseTurn(); }
   // For a job that cannot wait. It must run to its end under the locks of all storage shards, so there is only one.
   void LeavePool() { budget_.DrawFrom(nullptr, SIZE_MAX); }
   bool delivered() const { return delivered_; }
@@ -118,6 +120,7 @@ class SearchJob {
 
   // The query of a job that FT.PROFILE can run.
   virtual const search::Query* query() const { return nullptr; }
+  virtual size_t query_memory() const { return query() != nullptr ? query()->memory() : 0; }
   void Advance(Step next);
   bool profiles() const { return options_.profiled != nullptr; }
   // Does nothing unless the job profiles.
@@ -134,6 +137,7 @@ class SearchJob {
  private:
   absl::Status CheckInterruption();
 
+  search::QueryMemory parsed_{budget_};
   Step next_;
   bool renders_ = false;  // The reply is long, so a worker writes it into `rendered_`.
   Buffer rendered_;

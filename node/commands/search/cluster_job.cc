@@ -203,6 +203,7 @@ void ClusterJob::ExpectEnd(const search::PartDecoder& in) {
 
 absl::Status StartClusterJob(SearchCall& context, std::shared_ptr<ClusterJob> job) {
   ScheduleJob(context, *job);
+  job->ChargeQuery();
   context.client.continuation() = std::make_unique<RunningClusterJob>(context, std::move(job));
   context.Continue();
   return absl::OkStatus();

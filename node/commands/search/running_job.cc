@@ -147,6 +147,20 @@ class MemoryWait final : public SearchContinuation {
   std::shared_ptr<MemoryPool::Turn> turn_;
 };
 
+// Stands for a job that waits for a backfill, so that neither its query nor its turn is kept meanwhile.
+class BackfillWait final : public SearchJob {
+ public:
+  explicit BackfillWait(std::optional<uint64_t> timeout_ms) : SearchJob(Options{}), timeout_ms_(timeout_ms) {}
+
+  std::optional<uint64_t> timeout_ms() const override { return timeout_ms_; }
+
+ private:
+  size_t reply_rows() const override { return 0; }
+  void Write(search::reply::Sink& /*out*/) override { LOG(FATAL) << "a wait for a backfill ends with a restart"; }
+
+  const std::optional<uint64_t> timeout_ms_;
+};
+
 SearchClock::time_point DeadlineAfter(const SearchCall& context, uint64_t timeout_ms) {
   if (timeout_ms == 0 || timeout_ms > UINT32_MAX) return SearchClock::time_point::max();
   return context.began + std::chrono::milliseconds(timeout_ms);
@@ -177,6 +191,15 @@ absl::Status StartJob(SearchCall& context, const LiveIndexPtr& index, SearchJobP
   }
   if (absl::Status status = context.RequireWorkers(); !status.ok()) return status;
   ScheduleJob(context, *job);
+  job->ChargeQuery();
+  if (job->needs_turn()) {
+    context.client.continuation() = std::make_unique<MemoryWait>(context, job->deadline());
+    return absl::OkStatus();
+  }
+  if (job->failed()) {
+    job->Reply(context.call.reply);
+    return absl::OkStatus();
+  }
   const LiveIndex::Ticket ticket = index->Submit(job, context.restarted);
   if (incomplete()) job->Interrupt(SearchJob::Interruption::kRestart);
   context.client.continuation() = std::make_unique<RunningJob>(context, index, ticket, std::move(job));
@@ -193,8 +216,8 @@ absl::Status AwaitBackfill(SearchCall& context, const LiveIndexPtr& index, Searc
   }
   if (context.immediate())
     return absl::UnavailableError("TRYAGAIN A transaction or script cannot wait: " + DescribeBackfill(backfill));
+  job = std::make_shared<BackfillWait>(job->timeout_ms());
   ScheduleJob(context, *job);
-  job->ReleaseTurn();
   const LiveIndex::Ticket ticket = index->AwaitBackfill(job);
   context.client.continuation() = std::make_unique<RunningJob>(context, index, ticket, std::move(job));
   return absl::OkStatus();

@@ -71,6 +71,7 @@ class AggregateJob final : public PageJob {
   }
 
   const search::Query* query() const override { return &request_.query; }
+  size_t query_memory() const override { return request_.query_memory(); }
 
   const aggregate::Request request_;
   std::optional<MatchSource> match_source_;
@@ -108,6 +109,7 @@ class ShardAggregateJob final : public ShardJob {
   }
 
   const search::Query* query() const override { return &request_.query; }
+  size_t query_memory() const override { return request_.query_memory(); }
 
   const aggregate::Request request_;
   std::optional<MatchSource> match_source_;
@@ -192,6 +194,7 @@ class ClusterAggregateJob final : public ClusterPageJob {
   }
 
   const search::Query* query() const override { return &request_.query; }
+  size_t query_memory() const override { return request_.query_memory(); }
 
   const aggregate::Request request_;
 };

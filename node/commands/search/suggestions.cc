@@ -42,7 +42,7 @@ struct Suggestion {
   std::string_view payload;
 };
 
-std::string FoldSuggestion(std::string_view text) { return search::NormalizeWord(text, search::Accents::kKept); }
+std::string FoldSuggestion(std::string_view text) { return search::NormalizeWord(text, {}); }
 
 // The start of the member for this text.
 std::string MemberStartOf(std::string_view text) {

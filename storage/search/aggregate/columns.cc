@@ -41,7 +41,8 @@ absl::Status Columns::AddFromDocument(std::string_view source, std::string_view 
   const bool is_json = definition_.key_type == KeyType::kJson;
   const std::optional<FieldId> id = definition_.FindField(source);
   const Field* field = id ? &definition_.fields[*id] : nullptr;
-  const ItemRule rule = field != nullptr ? ItemRule{field->sorts_in_lower_case(), field->separator} : ItemRule();
+  ItemRule rule = field != nullptr ? ItemRule{field->sorts_in_lower_case(), field->separator} : ItemRule();
+  if (field != nullptr && field->type == FieldType::kTag) rule.tags = definition_.spelling();
   // Both sources give the same value, but LOAD need not read that of a JSON document until it is in a reply.
   if (field != nullptr && IndexKeepsValueOf(*field) && !(is_json && as_stored)) {
     const ColumnSource indexed{!as_stored && rule.lower_case ? kSortable : kIndexed, *id};

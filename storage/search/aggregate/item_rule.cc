@@ -1,7 +1,5 @@
 #include "storage/search/aggregate/item_rule.h"
 
-#include "storage/search/text/words.h"
-
 namespace skein::storage::search::aggregate {
 
 void ItemRule::ForEachItem(const Value& value, absl::FunctionRef<bool(const Value&)> visit) const {
@@ -10,7 +8,7 @@ void ItemRule::ForEachItem(const Value& value, absl::FunctionRef<bool(const Valu
     bool visited = false, more = true;
     const auto visit_text = [&](std::string_view text) {
       visited = true;
-      more = visit(Value::String(lower_case ? FoldCase(text) : std::string(text)));
+      more = visit(Value::String(!lower_case ? std::string(text) : tags ? NormalizeTag(text, *tags) : FoldCase(text)));
     };
     if (separator) {
       ForEachTag(item.string(), *separator, [&](std::string_view tag) {

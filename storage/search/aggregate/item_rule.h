@@ -6,6 +6,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "storage/search/aggregate/value.h"
+#include "storage/search/text/words.h"
 
 namespace skein::storage::search::aggregate {
 
@@ -16,6 +17,7 @@ struct ItemRule {
 
   bool lower_case = false;
   std::optional<char> separator = {};  // of a TAG field; sorting ignores it
+  std::optional<Spelling> tags = {};  // With `lower_case`, tags that match each other are one item. Sorting ignores it.
 };
 
 }  // namespace skein::storage::search::aggregate

@@ -29,6 +29,7 @@ struct Request {
   bool NeedsStatistics() const { return add_scores && query.HasScoredText(); }
   // See Query::fields_needed.
   size_t fields_needed() const;
+  size_t query_memory() const { return query.memory() + (vector_query ? vector_query->memory() : 0); }
 
   Query query;
   std::optional<Query> vector_query;  // for FT.HYBRID

@@ -42,6 +42,7 @@ std::optional<std::string> SelectedText(const Field& field, const Capture& captu
 
 void ReadOptionField(const Definition& definition, FieldId id, std::string_view value, PreparedDocument* document) {
   if (id == kLanguageFieldId) {
+    if (value.empty()) return;
     const std::optional<Language> language = FindLanguage(value);
     if (!language)
       document->error = {std::nullopt, "Invalid language in LANGUAGE_FIELD: '" + ExcerptForError(value) + "'"};
@@ -196,9 +197,8 @@ class FieldPreparer {
     if (!sequence.empty() && sequence.back() != PreparedField::kNextValue)
       sequence.push_back(PreparedField::kNextValue);
     if (text.empty() && field_.index_empty) sequence.push_back(AddTerm(""));
-    ForEachWord(text, definition_.accents, [&](const Word& word) {
-      if (!definition_.stop_words.Contains(word.text, definition_.accents)) sequence.push_back(AddTerm(word.text));
-    });
+    const auto add = [&](const Word& word) { sequence.push_back(AddTerm(word.accented)); };
+    ForEachWord(text, definition_.spelling(), add, &definition_.stop_words);
   }
 
   void AddTags(std::string_view text, bool is_boolean = false) {
@@ -206,7 +206,7 @@ class FieldPreparer {
     if (field_.no_index) return;
     const auto add = [this](std::string_view tag) {
       if (!tag.empty() || field_.index_empty)
-        AddTerm(field_.case_sensitive ? tag : NormalizeTag(tag, definition_.accents));
+        AddTerm(field_.case_sensitive ? tag : NormalizeTag(tag, definition_.spelling()));
     };
     field_.separator ? ForEachTag(text, *field_.separator, add) : add(text);
   }

@@ -23,7 +23,7 @@ struct PreparedField {
 
   ValueForm form = ValueForm::kNone;
   std::string values;
-  std::vector<std::string> terms;  // TEXT and TAG: the distinct words or tags
+  std::vector<std::string> terms;  // TEXT and TAG: the distinct tags, or words with their accents
   std::vector<uint32_t> sequence;  // TEXT: for each word of the text, its place in `terms`
   std::vector<uint64_t> keys;      // NUMERIC and GEO: the distinct ordered keys
   std::string vectors;             // VECTOR: one blob after the other

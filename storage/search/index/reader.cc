@@ -151,9 +151,10 @@ DocSet IndexReader::MatchTerms(std::span<const TermId> terms, const FieldMask& f
   }
 }
 
-TermId IndexReader::StemOf(const WordOccurrence& occurrence) const {
-  if (occurrence.own_stem) return *occurrence.own_stem;
-  return definition_.fields[occurrence.field].no_stem ? kNoTerm : content_.text.terms()[occurrence.word].stem;
+StemIds IndexReader::StemsOf(const WordOccurrence& occurrence) const {
+  if (occurrence.own_stems) return *occurrence.own_stems;
+  return {definition_.fields[occurrence.field].no_stem ? kNoTerm : content_.text.terms()[occurrence.word].stem,
+          kNoTerm};
 }
 
 uint64_t IndexReader::LengthOf(DocId doc) const {

@@ -73,8 +73,8 @@ class IndexReader {
   DocSet MatchTerms(std::span<const TermId> terms, const FieldMask& fields) const;
   // Replaces `words` with those of the document, in the order of their positions.
   void ReadWords(DocId doc, std::vector<WordOccurrence>* words) const;
-  // Returns the stem under which the occurrence is also indexed, or kNoTerm.
-  TermId StemOf(const WordOccurrence& occurrence) const;
+  // Returns the stems under which the occurrence is also indexed.
+  StemIds StemsOf(const WordOccurrence& occurrence) const;
 
   // Statistics for scoring. Each adds up exactly over disjoint sets of slots. Lengths are in kLengthUnit.
   uint64_t total_length() const { return total_length_; }

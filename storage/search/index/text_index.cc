@@ -1,10 +1,11 @@
 // The entries of a text field are varints: a word's ID plus 1, or 0 between two values of a JSON array. The
-// dictionary has the stem of each word in the language of the index. If a document has another language, its entries
-// begin with an additional 0, and the ID of its own stem plus 1 follows each word, or 0 for none.
+// dictionary has the stem of each word in the language of the index. If a document has another language, or a word
+// has a second stem, the entries begin with an additional 0. The IDs of its two stems plus 1 then follow each word.
 #include "storage/search/index/text_index.h"
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 
 #include "storage/search/index/packing.h"
 #include "storage/search/text/language.h"
@@ -14,7 +15,7 @@ namespace {
 
 constexpr uint32_t kPositionsBetweenValues = 100;
 
-// Visits each word and its own stem, if any. kNoTerm as the word stands between two values.
+// Visits each word and its own stems, if any. kNoTerm as the word stands between two values.
 template <typename Visit>
 void ForEachEntry(std::string_view entries, const Visit& visit) {
   const auto take = [&entries] { return static_cast<TermId>(packing::TakeVarint(&entries) - 1); };
@@ -22,7 +23,7 @@ void ForEachEntry(std::string_view entries, const Visit& visit) {
   if (has_own_stems) entries.remove_prefix(1);
   while (!entries.empty()) {
     const TermId word = take();
-    visit(word, has_own_stems && word != kNoTerm ? std::optional(take()) : std::nullopt);
+    visit(word, has_own_stems && word != kNoTerm ? std::optional(StemIds{take(), take()}) : std::nullopt);
   }
 }
 
@@ -49,11 +50,11 @@ void PrefetchPostings(const Dictionary& terms, DocId doc, std::span<const uint64
 
 void TextIndex::ReadWords(const StoredField& stored, uint32_t* position, std::vector<WordOccurrence>* words) {
   if (!words->empty()) *position = words->back().position + kPositionsBetweenValues;
-  ForEachEntry(stored.entries, [&](TermId word, std::optional<TermId> own_stem) {
+  ForEachEntry(stored.entries, [&](TermId word, std::optional<StemIds> own_stems) {
     if (word == kNoTerm) {
       *position += kPositionsBetweenValues - 1;
     } else {
-      words->push_back({word, (*position)++, stored.field, own_stem});
+      words->push_back({word, (*position)++, stored.field, own_stems});
     }
   });
 }
@@ -61,39 +62,61 @@ void TextIndex::ReadWords(const StoredField& stored, uint32_t* position, std::ve
 uint64_t TextIndex::LengthOf(const Field& field, const StoredField& stored) {
   if (field.type != FieldType::kText) return 0;
   uint64_t words = 0;
-  ForEachEntry(stored.entries, [&words](TermId word, std::optional<TermId>) { words += word != kNoTerm; });
+  ForEachEntry(stored.entries, [&words](TermId word, std::optional<StemIds>) { words += word != kNoTerm; });
   return words * std::llround(field.weight * kLengthUnit);
 }
 
 std::string TextIndex::Encode(const Definition& definition, const PreparedField& prepared,
                               std::optional<Language> language) {
   const bool no_stem = definition.fields[prepared.field].no_stem;
-  std::vector<TermId> ids, own_stems;
-  ids.reserve(prepared.terms.size());
-  for (const std::string& text : prepared.terms) {
-    if (ids.size() % Dictionary::kPrefetchedTerms == 0) terms_.Prefetch(std::span(prepared.terms).subspan(ids.size()));
+  std::vector<std::string> folded;
+  if (definition.accents == Accents::kFolded)
+    std::ranges::transform(prepared.terms, std::back_inserter(folded), FoldAccents);
+  const std::span<const std::string> texts = folded.empty() ? prepared.terms : folded;
+  std::vector<TermId> ids;
+  ids.reserve(texts.size());
+  for (const std::string& text : texts) {
+    if (ids.size() % Dictionary::kPrefetchedTerms == 0) terms_.Prefetch(texts.subspan(ids.size()));
     DictionaryTerm& word = terms_[ids.emplace_back(terms_.Intern(text))];
-    if (language && !no_stem) {
-      const std::string stem = Stem(text, *language);
-      own_stems.push_back(stem != text ? terms_.Intern(stem, /*is_stem=*/true) : kNoTerm);
-      continue;
-    }
-    if (word.stem_is_known || no_stem) continue;
+    if (word.stem_is_known || no_stem || language) continue;
     word.stem_is_known = true;
     if (const std::string stem = Stem(text, definition.language); stem != text) {
       word.stem = terms_.Intern(stem, /*is_stem=*/true);
       ++terms_[word.stem].stemmed_words;
     }
   }
+  std::vector<StemIds> own_stems;
+  if (!no_stem && (language || !folded.empty()))
+    own_stems = InternOwnStems(ids, prepared.terms, language, definition.language);
   std::string entries;
   entries.reserve(prepared.sequence.size() * 3);
   if (!own_stems.empty()) entries.push_back(0);
   for (const uint32_t place : prepared.sequence) {
     packing::AppendVarint(place == PreparedField::kNextValue ? 0 : ids[place] + 1, &entries);
-    if (!own_stems.empty() && place != PreparedField::kNextValue)
-      packing::AppendVarint(static_cast<TermId>(own_stems[place] + 1), &entries);
+    if (own_stems.empty() || place == PreparedField::kNextValue) continue;
+    for (const TermId stem : own_stems[place]) packing::AppendVarint(static_cast<TermId>(stem + 1), &entries);
   }
   return entries;
+}
+
+std::vector<StemIds> TextIndex::InternOwnStems(std::span<const TermId> words, std::span<const std::string> accented,
+                                               std::optional<Language> own, Language usual) {
+  std::vector<StemIds> ids;
+  ids.reserve(words.size());
+  bool needed = own.has_value();
+  for (size_t i = 0; i < words.size(); ++i) {
+    const std::string_view text = terms_[words[i]].text();
+    StemIds& both = ids.emplace_back(StemIds{terms_[words[i]].stem, kNoTerm});
+    if (!own && text == accented[i]) continue;
+    const auto intern = [&](const std::string& stem) {
+      return stem.empty() || stem == text ? kNoTerm : terms_.Intern(stem, /*is_stem=*/true);
+    };
+    const Stems stems = Stems::Of(text, accented[i], own.value_or(usual));
+    both = {intern(stems.plain), intern(stems.accented)};
+    needed |= both[1] != kNoTerm;
+  }
+  if (!needed) ids.clear();
+  return ids;
 }
 
 std::vector<uint64_t> TextIndex::Occurrences(const Definition& definition, std::string_view fields,
@@ -104,12 +127,14 @@ std::vector<uint64_t> TextIndex::Occurrences(const Definition& definition, std::
     const StoredField stored = StoredField::Take(&fields);
     const Field& field = definition.fields[stored.field];
     if (field.type != FieldType::kText) continue;
-    ForEachEntry(stored.entries, [&](TermId word, std::optional<TermId> own_stem) {
+    ForEachEntry(stored.entries, [&](TermId word, std::optional<StemIds> own_stems) {
       if (word == kNoTerm) return;
       ++*words;
       occurrences.push_back(uint64_t{word} << 16 | stored.field);
-      const TermId stem = field.no_stem ? kNoTerm : own_stem.value_or(terms_[word].stem);
-      if (stem != kNoTerm) occurrences.push_back(uint64_t{stem} << 16 | stored.field);
+      if (field.no_stem) return;
+      for (const TermId stem : own_stems.value_or(StemIds{terms_[word].stem, kNoTerm})) {
+        if (stem != kNoTerm) occurrences.push_back(uint64_t{stem} << 16 | stored.field);
+      }
     });
   }
   std::sort(occurrences.begin(), occurrences.end());

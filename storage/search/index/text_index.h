@@ -36,6 +36,9 @@ class TextIndex {
   void Update(const Definition& definition, DocId doc, std::string_view before, std::string_view after);
 
  private:
+  // Returns the stems of each word, or nothing if those of the dictionary are enough.
+  std::vector<StemIds> InternOwnStems(std::span<const TermId> words, std::span<const std::string> accented,
+                                      std::optional<Language> own, Language usual);
   // Returns one value for each occurrence of a word or stem, in sorted order. The low 16 bits of a value hold the
   // field, and the higher bits hold the term ID.
   std::vector<uint64_t> Occurrences(const Definition& definition, std::string_view fields, uint64_t* words) const;

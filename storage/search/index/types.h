@@ -2,6 +2,7 @@
 #ifndef SKEIN_STORAGE_SEARCH_INDEX_TYPES_H_
 #define SKEIN_STORAGE_SEARCH_INDEX_TYPES_H_
 
+#include <array>
 #include <bitset>
 #include <cstdint>
 #include <optional>
@@ -27,13 +28,16 @@ using TermVisitor = absl::FunctionRef<bool(std::string_view text, TermId term)>;
 // do not depend on how the documents are spread over shards.
 inline constexpr uint64_t kLengthUnit = 1000;
 
+// The two terms of Stems. Either may be kNoTerm.
+using StemIds = std::array<TermId, 2>;
+
 // One word of a document. Positions skip stop words. Two fields, and two values of a JSON array, are 100 positions
 // apart.
 struct WordOccurrence {
   TermId word;
   uint32_t position;
   FieldId field;
-  std::optional<TermId> own_stem;  // set if the document has a language of its own; it may be kNoTerm
+  std::optional<StemIds> own_stems;  // set if the stem in the dictionary is not enough for this field
 };
 
 struct NumberRange {

@@ -41,7 +41,7 @@ std::unique_ptr<QueryNode> ConditionParser::Tags(const FieldMention& field) {
     TermPattern& tag = node.patterns.emplace_back(Tag());
     in_.CheckPattern(tag, offset);
     if (schema == nullptr) continue;
-    if (!schema->case_sensitive) tag.text = NormalizeTag(tag.text, definition_.accents);
+    if (!schema->case_sensitive) tag.text = NormalizeTag(tag.text, definition_.spelling());
     if (tag.kind == TermPattern::Kind::kExact && tag.text.empty() && !schema->index_empty) {
       in_.FailAt(offset, "An empty value requires defining the field with 'INDEXEMPTY'");
     }

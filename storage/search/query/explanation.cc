@@ -23,8 +23,9 @@ std::string DescribeText(const Definition& definition, const QueryNode& node) {
     if (node.text_fields[id]) fields.append(fields.empty() ? "@" : "|").append(definition.fields[id].name);
     all &= node.text_fields[id] || definition.fields[id].type != FieldType::kText;
   }
-  return fmt::format("TEXT {}{}{}", all ? "" : fields + " ", DescribePattern(node.patterns.front()),
-                     node.stem ? fmt::format(" STEM \"{}\"", *node.stem) : "");
+  std::string stems;
+  for (const std::string& stem : node.stems) stems += fmt::format(" STEM \"{}\"", stem);
+  return fmt::format("TEXT {}{}{}", all ? "" : fields + " ", DescribePattern(node.patterns.front()), stems);
 }
 
 std::string DescribeNode(const Definition& definition, const QueryNode& node) {

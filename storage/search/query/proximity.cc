@@ -97,7 +97,10 @@ class ProximityCheck {
     };
     for (const WordOccurrence& word : words_) {
       visit_term(word, word.word);
-      if (has_stems_) visit_term(word, reader_.StemOf(word));
+      if (!has_stems_) continue;
+      for (const TermId stem : reader_.StemsOf(word)) {
+        if (stem != kNoTerm) visit_term(word, stem);
+      }
     }
   }
 

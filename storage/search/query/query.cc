@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "fmt/format.h"
@@ -186,11 +187,11 @@ class QueryParser {
     const std::string text = in_.QuotedWithParameters(/*escapes=*/false);
     if (text.empty()) return EmptyText(offset);
     std::vector<Node> words;
-    bool has_words = false;
-    ForEachWord(text, definition_.accents, [&](const Word& word) {
-      has_words = true;
-      if (in_.status().ok() && !IsStopWord(word.text)) words.push_back(Text({.text = std::string(word.text)}));
-    });
+    const auto add = [&](const Word& word) {
+      if (in_.status().ok()) words.push_back(Text({.text = std::string(word.text)}));
+    };
+    ForEachWord(text, definition_.spelling(), add, options_.keep_stop_words ? nullptr : &definition_.stop_words);
+    const bool has_words = !words.empty() || !Split(text).empty();
     return has_words ? InSequence(std::move(words)) : std::make_unique<QueryNode>(Kind::kNothing);
   }
 
@@ -212,25 +213,25 @@ class QueryParser {
     std::vector<Node> readings;
     readings.push_back(Words(pattern, pieces, /*with_synonyms=*/true));
     // A document may have escaped the punctuation, and so have all of this as one word.
-    pattern.text = NormalizeWord(is_parameter ? pattern.text : UnescapeQueryText(pattern.text), definition_.accents);
+    pattern.text = NormalizeWord(is_parameter ? pattern.text : UnescapeQueryText(pattern.text), definition_.spelling());
     if (pieces.empty() || (std::ranges::any_of(pattern.text, IsWordSeparator) && pattern.text != pieces.front().text))
       readings.push_back(Text(std::move(pattern)));
     return Combine(Kind::kOr, std::move(readings));
   }
 
   struct Piece {
-    std::string text;
+    std::string text, accented;
     bool is_ordinary, stands_apart;
   };
 
   std::vector<Piece> Split(std::string_view text) {
     std::vector<Piece> pieces;
     size_t end = 0;
-    ForEachWord(text, definition_.accents, [&](const Word& word) {
+    ForEachWord(text, definition_.spelling(), [&](const Word& word) {
       if (word.kind == Word::Kind::kGap || pieces.size() > kMaxQueryClauses) return;
       const bool is_ordinary = word.kind == Word::Kind::kOrdinary;
       const bool apart = is_ordinary ? HasWhiteSpace(text.substr(end, word.begin - end)) : word.begin > end;
-      pieces.push_back({std::string(word.text), is_ordinary, apart});
+      pieces.push_back({std::string(word.text), std::string(word.accented), is_ordinary, apart});
       end = word.end;
     });
     return pieces;
@@ -243,15 +244,23 @@ class QueryParser {
     if (with_synonyms && whole.kind == kExact && !options_.verbatim && !definition_.synonyms.empty())
       return WordsOrSynonyms(pieces);
     std::vector<Node> all, adjacent;
+    bool after_stop_word = false;
     for (const Piece& piece : pieces) {
-      if (piece.stands_apart) all.push_back(InSequence(std::exchange(adjacent, {})));
+      // A document has a gap where it had a stop word between two ideographs.
+      if ((std::exchange(after_stop_word, false) && !piece.is_ordinary) || piece.stands_apart)
+        all.push_back(InSequence(std::exchange(adjacent, {})));
       const bool open_start = &piece == &pieces.front() && (whole.kind == kSuffix || whole.kind == kInfix);
       const bool open_end = &piece == &pieces.back() && (whole.kind == kPrefix || whole.kind == kInfix);
       const TermPattern::Kind kind = whole.kind == kFuzzy ? kFuzzy : AffixPatternKind(open_start, open_end);
       Node node = Text({piece.is_ordinary ? kind : kExact, piece.text, whole.edits});
       if (node->patterns.front().kind == kExact) {
-        if (IsStopWord(piece.text)) continue;
-        if ((fields_ & stemmed_).any()) node->stem = Stem(piece.text, options_.language.value_or(definition_.language));
+        after_stop_word = IsStopWord(piece.text);
+        if (after_stop_word) continue;
+        if ((fields_ & stemmed_).any()) {
+          Stems stems = Stems::Of(piece.text, piece.accented, options_.language.value_or(definition_.language));
+          node->stems.push_back(std::move(stems.plain));
+          if (!stems.accented.empty()) node->stems.push_back(std::move(stems.accented));
+        }
       }
       adjacent.push_back(std::move(node));
     }
@@ -259,26 +268,32 @@ class QueryParser {
     return Combine(Kind::kAnd, std::move(all));
   }
 
+  // It is the same for all the spellings of a term that have the same pieces.
+  static std::string SynonymKey(std::span<const Piece> pieces) {
+    std::string key;
+    for (const Piece& piece : pieces) key.append(key.empty() ? "" : piece.stands_apart ? " " : "-").append(piece.text);
+    return key;
+  }
+
   // Each run of adjacent pieces may be replaced with a synonym.
   Node WordsOrSynonyms(const std::vector<Piece>& pieces) {
     if (groups_of_terms_.empty()) {
       for (const auto& [group, terms] : definition_.synonyms) {
-        for (const std::string& term : terms)
-          groups_of_terms_.emplace(NormalizeWord(term, definition_.accents), &terms);
+        for (const std::string& term : terms) groups_of_terms_.emplace(SynonymKey(Split(term)), &terms);
       }
     }
     std::vector<Node> all;
     for (auto begin = pieces.begin(), end = begin; begin != pieces.end() && in_.status().ok(); begin = end) {
-      std::string written = begin->text;
-      for (end = begin + 1; end != pieces.end() && !end->stands_apart; ++end)
-        written += (end->is_ordinary ? "-" : "") + end->text;
+      end = std::find_if(begin + 1, pieces.end(), [](const Piece& piece) { return piece.stands_apart; });
+      const std::string written = SynonymKey({begin, end});
       std::vector<Node> readings;
       readings.push_back(Words({}, {begin, end}, /*with_synonyms=*/false));
       std::set<std::string_view> seen;
       for (auto [group, last] = groups_of_terms_.equal_range(written); group != last; ++group) {
         for (const std::string& term : *group->second) {
-          if (!seen.insert(term).second || NormalizeWord(term, definition_.accents) == written) continue;
+          if (!seen.insert(term).second) continue;
           std::vector<Piece> phrase = Split(term);
+          if (SynonymKey(phrase) == written) continue;
           for (Piece& piece : phrase) piece.stands_apart = false;
           readings.push_back(Words({}, phrase, /*with_synonyms=*/false));
         }
@@ -291,7 +306,7 @@ class QueryParser {
   Node Wildcard(TermPattern pattern, size_t offset) {
     if (!std::ranges::all_of(Split(pattern.text), &Piece::is_ordinary))
       in_.FailAt(offset, "Syntax error", "Chinese, Japanese and Korean text is found anywhere without a wildcard");
-    pattern.text = NormalizeWord(pattern.text, definition_.accents);
+    pattern.text = NormalizeWord(pattern.text, definition_.spelling());
     return Text(std::move(pattern));
   }
 
@@ -347,7 +362,8 @@ size_t FieldsNeededBy(const QueryNode& node) {
 }
 
 size_t QueryNodeMemory(const QueryNode& node) {
-  size_t bytes = sizeof(node) + (node.stem ? node.stem->size() : 0);
+  size_t bytes = sizeof(node);
+  for (const std::string& stem : node.stems) bytes += sizeof(std::string) + stem.size();
   if (node.vector) bytes += sizeof(VectorClause) + node.vector->vector.size();
   for (const TermPattern& pattern : node.patterns) bytes += sizeof(pattern) + pattern.text.size();
   for (const auto& child : node.children) bytes += sizeof(child) + QueryNodeMemory(*child);

@@ -71,7 +71,7 @@ struct QueryNode {
   bool in_order = false;
 
   std::vector<TermPattern> patterns;  // one for kText; the alternatives for kTags
-  std::optional<std::string> stem;    // kText, if other forms of the word match too
+  std::vector<std::string> stems;     // kText, if other forms of the word match too
   FieldMask text_fields;              // kText
 
   FieldId field = 0;                     // kTags, kRange, kRadius and kMissing

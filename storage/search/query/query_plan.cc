@@ -20,7 +20,7 @@ class QueryPlanner {
     plan.has_text = node.kind == QueryNode::Kind::kText;
     plan.has_score = plan.has_text || node.weight;
     for (const TermPattern& pattern : node.patterns) Expand(pattern, plan);
-    if (node.stem) AddStems(node, plan);
+    if (!node.stems.empty()) AddStems(node, plan);
     plan.children.resize(node.children.size());
     for (size_t i = 0; i < node.children.size(); ++i) {
       Plan(*node.children[i], plan.children[i]);
@@ -38,9 +38,10 @@ class QueryPlanner {
 
   void AddStems(const QueryNode& node, PlanNode& plan) {
     plan.stemmed_fields = node.text_fields & stemmed_;
-    AddTerm(*node.stem, reader_.FindStem(*node.stem), PlanTerm::Form::kStem, plan);
-    if (*node.stem != node.patterns.front().text)
-      AddTerm(*node.stem, reader_.FindWord(*node.stem), PlanTerm::Form::kStemAsWord, plan);
+    for (const std::string& stem : node.stems) {
+      AddTerm(stem, reader_.FindStem(stem), PlanTerm::Form::kStem, plan);
+      if (stem != node.patterns.front().text) AddTerm(stem, reader_.FindWord(stem), PlanTerm::Form::kStemAsWord, plan);
+    }
   }
 
   void Expand(const TermPattern& pattern, PlanNode& plan) {

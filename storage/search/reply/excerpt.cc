@@ -16,7 +16,8 @@ bool AppliesTo(const auto& option, FieldId field) {
 }
 
 struct TextWord {
-  std::string text, stem;
+  std::string text;
+  Stems stems;
   size_t begin, end;
   bool found = false;
   bool continues = false;  // It is in one phrase with the previous word.
@@ -59,8 +60,12 @@ class WordFinder {
   bool Matches(const QueryNode& node, const TextWord& word) const {
     if (!budget_.Spend(1) || !node.text_fields[field_]) return false;
     const TermPattern& pattern = node.patterns.front();
-    if (pattern.kind == TermPattern::Kind::kExact)
-      return pattern.text == word.text || (!word.stem.empty() && (node.stem == word.stem || node.stem == word.text));
+    if (pattern.kind == TermPattern::Kind::kExact) {
+      const auto is_of_word = [&word](const std::string& stem) {
+        return stem == word.text || stem == word.stems.plain || stem == word.stems.accented;
+      };
+      return pattern.text == word.text || (!word.stems.plain.empty() && std::ranges::any_of(node.stems, is_of_word));
+    }
     bool matches = false;
     const auto dictionary_of_one = [&word](std::string_view first, TermVisitor visit) {
       if (word.text >= first) visit(word.text, 0);
@@ -104,10 +109,11 @@ std::string ExcerptOf(std::string_view text, const Definition& definition, const
                       QueryBudget& budget, QueryMemory& memory) {
   std::vector<TextWord> words;
   QueryMemory word_memory(budget);
-  ForEachWord(text, definition.accents, [&](const Word& word) {
+  ForEachWord(text, definition.spelling(), [&](const Word& word) {
     if (!word_memory.Add(2 * (sizeof(TextWord) + word.text.size())) || !budget.Spend(1)) return;
-    const std::string stem = definition.fields[field].no_stem ? "" : Stem(word.text, request.query.language);
-    words.push_back({std::string(word.text), stem, word.begin, word.end});
+    Stems stems =
+        definition.fields[field].no_stem ? Stems() : Stems::Of(word.text, word.accented, request.query.language);
+    words.push_back({std::string(word.text), std::move(stems), word.begin, word.end});
   });
   if (words.empty()) return std::string(text);
   WordFinder(definition, field, words, budget).Mark(*request.query.root);

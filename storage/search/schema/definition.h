@@ -77,6 +77,7 @@ struct Definition {
   bool ForEachCapturedField(absl::FunctionRef<bool(FieldId, const Field&)> visit) const;
   // Whether the key starts with one of the prefixes.
   bool Covers(std::string_view key) const;
+  Spelling spelling() const { return {accents, language == Language::kTurkish}; }
 
   std::string name;
   KeyType key_type = KeyType::kHash;

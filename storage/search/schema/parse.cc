@@ -147,7 +147,7 @@ class DefinitionParser {
     if (terms.empty() || std::ranges::count(terms, "") != 0) return Fail({"A synonym is missing or empty"});
     std::vector<std::string>& all = definition_.synonyms[group];
     if (!WithinLimit(terms.size(), kMaxSynonyms, "A group of synonyms", "terms")) return false;
-    for (const std::string_view term : terms) all.push_back(FoldCase(term));
+    for (const std::string_view term : terms) all.push_back(FoldCase(term, definition_.spelling()));
     std::sort(all.begin(), all.end());
     all.erase(std::unique(all.begin(), all.end()), all.end());
     return WithinLimit(all.size(), kMaxSynonyms, "A group of synonyms", "terms");

@@ -20,6 +20,8 @@ constexpr std::array kLanguageNames = {"english",   "arabic",     "armenian", "b
                                        "norwegian", "portuguese", "romanian", "russian", "serbian",    "spanish",
                                        "swedish",   "tamil",      "turkish",  "yiddish", "chinese"};
 
+static_assert(std::string_view(kLanguageNames[static_cast<size_t>(Language::kTurkish)]) == "turkish");
+
 constexpr size_t kShortestStemmedCharacters = 4;
 // A stemmer's buffer never shrinks, and no natural word is longer than this.
 constexpr size_t kLongestStemmedBytes = 256;
@@ -69,6 +71,12 @@ std::string Stem(std::string_view word, Language language) {
   const auto size = static_cast<size_t>(sb_stemmer_length(stemmer));
   // Some algorithms remove a word that consists only of suffixes.
   return size == 0 ? std::string(word) : std::string(reinterpret_cast<const char*>(stem), size);
+}
+
+Stems Stems::Of(std::string_view word, std::string_view accented, Language language) {
+  Stems stems{Stem(word, language), accented == word ? "" : FoldAccents(Stem(accented, language))};
+  if (stems.accented == stems.plain) stems.accented.clear();
+  return stems;
 }
 
 }  // namespace skein::storage::search

@@ -10,7 +10,7 @@
 namespace skein::storage::search {
 
 // A position in the table of language.cc. Files and messages contain the name instead.
-enum class Language : uint8_t { kEnglish = 0 };
+enum class Language : uint8_t { kEnglish = 0, kTurkish = 26 };
 
 // Ignores the case of the name.
 std::optional<Language> FindLanguage(std::string_view name);
@@ -18,6 +18,14 @@ std::string_view LanguageName(Language language);
 
 // Returns the stem of a case-folded word. A word of fewer than four characters is its own stem.
 std::string Stem(std::string_view word, Language language);
+
+// With folded accents a word has two stems. The stemmer needs the accents, but users may leave them out.
+struct Stems {
+  static Stems Of(std::string_view word, std::string_view accented, Language language);
+
+  std::string plain;
+  std::string accented;  // It is folded too, and empty if it equals `plain`.
+};
 
 }  // namespace skein::storage::search
 

@@ -14,7 +14,7 @@ namespace {
 
 std::string JoinedWords(std::string_view text, Accents accents = Accents::kKept) {
   std::string joined;
-  ForEachWord(text, accents, [&joined](const Word& word) { joined.append(word.text).append("|"); });
+  ForEachWord(text, {accents}, [&joined](const Word& word) { joined.append(word.text).append("|"); });
   return joined;
 }
 
@@ -42,7 +42,7 @@ TEST(SearchText, EquivalentSpellingsAreOneWord) {
 TEST(SearchText, FoldsAccentsButNotTheMarksOfOtherScripts) {
   EXPECT_EQ(JoinedWords("Élève Łódź cœur ёж كَتَبَ ブ ง่าย \xff", Accents::kFolded),
             "eleve|lodz|coeur|еж|كتب|ブ|ง่าย|\xff|");
-  EXPECT_EQ(NormalizeTag("Crème Brûlée", Accents::kFolded), "creme brulee");
+  EXPECT_EQ(NormalizeTag("Crème Brûlée", {Accents::kFolded}), "creme brulee");
 }
 
 TEST(SearchText, FoldsCaseButKeepsAccentsAndInvalidBytes) {

@@ -66,19 +66,23 @@ void ForEachDictionaryBreak(std::string_view text, absl::FunctionRef<void(size_t
 // Collects a run of characters of one class, and visits its words when it ends.
 class WordSplitter {
  public:
-  WordSplitter(std::string_view text, Accents accents, absl::FunctionRef<void(const Word&)> visit)
-      : text_(text), accents_(accents), visit_(visit) {}
+  WordSplitter(std::string_view text, Spelling spelling, absl::FunctionRef<void(const Word&)> visit,
+               const StopWords* stop_words)
+      : text_(text), spelling_(spelling), visit_(visit), stop_words_(stop_words) {}
 
   void Split() {
     using enum CharacterClass;
     for (size_t at = 0; at < text_.size();) {
       const size_t begin = at;
       if (class_ == kLetter && absl::ascii_isalnum(text_[at])) {
-        run_.push_back(absl::ascii_tolower(text_[at++]));
+        Append(text_[at++]);
         continue;
       }
       const bool escaped = text_[at] == '\\';
-      if (escaped && ++at == text_.size()) return EndRun(begin);
+      if (escaped && (++at == text_.size() || absl::ascii_isalnum(text_[at]))) {
+        EndRun(begin);
+        continue;
+      }
       const size_t first_byte = at;
       CharacterClass found = ClassOfCharacter(TakeCodePoint(text_, &at));
       if (found == kSeparator && escaped) found = kLetter;
@@ -90,12 +94,18 @@ class WordSplitter {
       }
       if (found == kSeparator) continue;
       is_ascii_ &= absl::ascii_isascii(text_[first_byte]);
-      for (size_t i = first_byte; i < at; ++i) run_.push_back(absl::ascii_tolower(text_[i]));
+      for (size_t i = first_byte; i < at; ++i) Append(text_[i]);
     }
     EndRun(text_.size());
   }
 
  private:
+  void Append(char byte) {
+    if (byte != 'I' || !spelling_.dotless_i) return run_.push_back(absl::ascii_tolower(byte));
+    run_ += "ı";
+    is_ascii_ = false;
+  }
+
   void EndRun(size_t end) {
     using enum CharacterClass;
     if (class_ == kSeparator) return;
@@ -106,24 +116,35 @@ class WordSplitter {
         done = next;
       });
     } else if (is_ascii_) {
-      visit_({run_, begin_, end});
+      Emit({run_, begin_, end});
     } else {
       if (class_ == kIdeograph && ideograph_end_ < begin_) visit_({"、", ideograph_end_, begin_, Word::Kind::kGap});
       Visit(run_, begin_, end, class_ == kIdeograph ? Word::Kind::kCharacter : Word::Kind::kOrdinary);
     }
-    ideograph_end_ = class_ == kIdeograph ? end : SIZE_MAX;
+    if (class_ == kIdeograph) ideograph_end_ = end;
+    class_ = kSeparator;
     run_.clear();
     is_ascii_ = true;
   }
 
   void Visit(std::string_view word, size_t begin, size_t end, Word::Kind kind) {
-    const std::string normalized = NormalizeWord(word, accents_);
-    if (!normalized.empty()) visit_({normalized, begin, end, kind});
+    const std::string accented = NormalizeWord(word, {});
+    if (accented.empty()) return;
+    if (spelling_.accents == Accents::kKept) return Emit({accented, begin, end, kind});
+    if (const std::string folded = FoldAccents(accented); !folded.empty()) Emit({folded, begin, end, kind, accented});
+  }
+
+  // A stop word between two ideographs leaves a gap.
+  void Emit(const Word& word) {
+    if (stop_words_ != nullptr && stop_words_->Contains(word.text, spelling_.accents)) return;
+    ideograph_end_ = SIZE_MAX;
+    visit_(word);
   }
 
   const std::string_view text_;
-  const Accents accents_;
+  const Spelling spelling_;
   const absl::FunctionRef<void(const Word&)> visit_;
+  const StopWords* const stop_words_;
   CharacterClass class_ = CharacterClass::kSeparator;
   std::string run_;  // without escapes, and with ASCII in lower case
   bool is_ascii_ = true;
@@ -133,8 +154,9 @@ class WordSplitter {
 
 }  // namespace
 
-void ForEachWord(std::string_view text, Accents accents, absl::FunctionRef<void(const Word& word)> visit) {
-  WordSplitter(text, accents, visit).Split();
+void ForEachWord(std::string_view text, Spelling spelling, absl::FunctionRef<void(const Word& word)> visit,
+                 const StopWords* stop_words) {
+  WordSplitter(text, spelling, visit, stop_words).Split();
 }
 
 bool HasWhiteSpace(std::string_view text) {

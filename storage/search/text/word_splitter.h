@@ -20,10 +20,13 @@ struct Word {
   std::string_view text;  // normalized, and valid only during the visit
   size_t begin, end;      // the bytes of the original text
   Kind kind = Kind::kOrdinary;
+  std::string_view accented = text;  // the same before its accents were folded
 };
 
-// Visits the words in order, including stop words. A backslash makes the next character part of the word.
-void ForEachWord(std::string_view text, Accents accents, absl::FunctionRef<void(const Word& word)> visit);
+// Visits the words in order, except `stop_words`. A backslash makes the next character part of the word, unless that is
+// an ASCII letter or digit.
+void ForEachWord(std::string_view text, Spelling spelling, absl::FunctionRef<void(const Word& word)> visit,
+                 const StopWords* stop_words = nullptr);
 
 // Whether the text has white space of any script.
 bool HasWhiteSpace(std::string_view text);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
 #include "glog/logging.h"
 
 namespace skein::storage::search {
@@ -90,17 +91,25 @@ std::string FoldCase(std::string_view text) {
 
 bool IsWordSeparator(char c) { return !absl::ascii_isalnum(c) && absl::ascii_isascii(c) && c != '_' && c != '\\'; }
 
-std::string NormalizeWord(std::string_view word, Accents accents) {
-  // Unicode's own folding would give the Turkish capital İ an additional dot.
-  std::string folded = FoldCase(word);
-  if (IsAscii(folded)) return folded;
-  folded = Normalized(icu::Normalizer2::getNFKCCasefoldInstance, folded);
-  return accents == Accents::kFolded ? WithoutAccents(folded) : folded;
+std::string FoldCase(std::string_view text, Spelling spelling) {
+  return spelling.dotless_i ? FoldCase(absl::StrReplaceAll({text.data(), text.size()}, {{"I", "ı"}})) : FoldCase(text);
 }
 
-std::string NormalizeTag(std::string_view tag, Accents accents) {
-  const std::string folded = FoldCase(tag);
-  return accents == Accents::kFolded && !IsAscii(folded) ? WithoutAccents(folded) : folded;
+std::string FoldAccents(std::string_view word) { return IsAscii(word) ? std::string(word) : WithoutAccents(word); }
+
+std::string NormalizeWord(std::string_view word, Spelling spelling) {
+  // Unicode's own folding would give the Turkish capital İ an additional dot.
+  std::string folded = FoldCase(word, spelling);
+  if (IsAscii(folded)) return folded;
+  folded = Normalized(icu::Normalizer2::getNFKCCasefoldInstance, folded);
+  return spelling.accents == Accents::kFolded ? WithoutAccents(folded) : folded;
+}
+
+std::string NormalizeTag(std::string_view tag, Spelling spelling) {
+  std::string folded = FoldCase(tag, spelling);
+  if (IsAscii(folded)) return folded;
+  return spelling.accents == Accents::kFolded ? WithoutAccents(folded)
+                                              : Normalized(icu::Normalizer2::getNFCInstance, folded);
 }
 
 void ForEachTag(std::string_view text, char separator, absl::FunctionRef<void(std::string_view tag)> visit) {
@@ -122,7 +131,7 @@ StopWords::StopWords(std::span<const std::string_view> words) {
   for (const Accents accents : {Accents::kKept, Accents::kFolded}) {
     std::vector<std::string>& list = normalized_[static_cast<size_t>(accents)];
     for (const std::string& word : words_)
-      longest_ = std::max(longest_, list.emplace_back(NormalizeWord(word, accents)).size());
+      longest_ = std::max(longest_, list.emplace_back(NormalizeWord(word, {accents})).size());
     std::sort(list.begin(), list.end());
   }
 }

@@ -21,11 +21,22 @@ bool IsWordSeparator(char c);
 
 enum class Accents : uint8_t { kKept, kFolded };
 
+// How an index compares words and tags.
+struct Spelling {
+  Accents accents = Accents::kKept;
+  bool dotless_i = false;  // As in Turkish, the lower case of I is ı.
+};
+
+// Converts the text to lower case as the index does.
+std::string FoldCase(std::string_view text, Spelling spelling);
+// Removes the accents from a normalized word.
+std::string FoldAccents(std::string_view word);
+
 // Returns the form under which a word is indexed: in lower case, in Unicode's compatibility form, and without invisible
 // characters.
-std::string NormalizeWord(std::string_view word, Accents accents);
+std::string NormalizeWord(std::string_view word, Spelling spelling);
 // Returns the form under which a tag is indexed, unless its field is CASESENSITIVE.
-std::string NormalizeTag(std::string_view tag, Accents accents);
+std::string NormalizeTag(std::string_view tag, Spelling spelling);
 
 // Visits the parts between separators without their surrounding white space, including empty parts.
 void ForEachTag(std::string_view text, char separator, absl::FunctionRef<void(std::string_view tag)> visit);

@@ -2,7 +2,9 @@
 
 import concurrent.futures
 import contextlib
+import itertools
 import json
+import random
 import resource
 import threading
 from typing import Any
@@ -59,6 +61,22 @@ def test_large_queries_wait_for_each_other(make_node: Factory) -> None:
     before = memory(node, "VmHWM")
     assert crowd(node, 40, "FT.AGGREGATE i * LOAD 1 body GROUPBY 0 REDUCE COUNT_DISTINCT 1 body") == [2] * 40
     assert memory(node, "VmHWM") - before < 100 << 20
+
+
+@pytest.mark.slow
+@pytest.mark.unsanitized
+@pytest.mark.parametrize("sharded", [False, True])
+def test_parsed_queries_wait_for_each_other(make_node: Factory, sharded: bool) -> None:
+    """Each of these queries takes about 10 MB once it has been parsed."""
+    limits = {"search_workers": 2, "search_query_memory": "32mb", "search_timeout": 0, "client_loops": 2}
+    node = (proxies.form(make_node, cluster_shared_state="yes", **limits)[0] if sharded
+            else standalone(make_node, **limits))
+    await_that(lambda: run(node, "FT.CREATE i SCHEMA t TEXT"))
+    with proxies.connect(node) if sharded else node.client() as client:
+        client.pipeline([("HSET", n, "t", "東京") for n in range(100)])
+    before = memory(node, "VmHWM")
+    assert crowd(node, 40, "FT.SEARCH i $q PARAMS 2 q " + "東京" * 15000) == [1] * 40
+    assert memory(node, "VmHWM") - before < 200 << 20
 
 
 def test_large_queries_of_a_cluster_do_not_wait_for_each_other_forever(make_node: Factory) -> None:
@@ -153,6 +171,19 @@ def test_a_full_cache_makes_room_for_an_index(make_node: Factory) -> None:
     assert len(keys(node, "i", "*")) == 2000
     run(node, "FT.ALTER i SCHEMA ADD n NUMERIC")
     assert len(keys(node, "i", "@n:[0 9]")) == 10
+
+
+@pytest.mark.slow
+def test_a_full_cache_makes_room_for_an_index_of_real_text(make_node: Factory) -> None:
+    """Words follow Zipf's law, so the first documents need much more memory than the later ones."""
+    choose = random.Random(1)
+    weights = list(itertools.accumulate(1 / rank for rank in range(1, 40001)))
+    node = standalone(make_node, maxmemory_policy="allkeys-lru", search_timeout=0)
+    texts = (" ".join("w%d" % n for n in choose.choices(range(40000), cum_weights=weights, k=60)) for _ in range(20000))
+    write(node, [("HSET", n, "text", text, "page", "x" * 1000) for n, text in enumerate(texts)])
+    node.call("CONFIG", "SET", "maxmemory", counted(node))
+    run(node, "FT.CREATE i SCHEMA text TEXT")
+    assert run(node, "FT.SEARCH i * LIMIT 0 0")[0] > 10000
 
 
 def test_old_fields_answer_while_one_is_added(make_node: Factory) -> None:

@@ -1,0 +1,78 @@
+"""Words and tags are found in every spelling that the language of the index considers the same."""
+
+import pytest
+
+from conftest import skein_only
+from support.admin_tool import Factory
+from support.followers import standalone
+from support.harness import Node
+from support.searches import info, keys, run
+
+pytestmark = skein_only
+
+
+def index_texts(make_node: Factory, options: str, *texts: str) -> Node:
+    node = standalone(make_node)
+    run(node, "FT.CREATE i %s SCHEMA t TEXT g TAG SORTABLE" % options)
+    for number, text in enumerate(texts):
+        node.call("HSET", number, "t", text, "g", text)
+    return node
+
+
+def find(node: Node, value: str, query: str = "$q") -> list[int]:
+    return [int(key) for key in keys(node, "i", query, "PARAMS", 2, "q", value)]
+
+
+@pytest.mark.parametrize("language, forms", [
+    ("russian", ["красный", "красная"]), ("spanish", ["información", "informaciones"]),
+    ("portuguese", ["informação", "informações"]), ("french", ["installer", "installées"])])
+def test_folding_accents_loses_no_form_of_a_word(make_node: Factory, language: str, forms: list[str]) -> None:
+    node = index_texts(make_node, "FOLDACCENTS LANGUAGE " + language, *("x " + form for form in forms))
+    for form in forms:
+        assert find(node, form) == find(node, "x-" + form) == [0, 1]
+        assert str(run(node, "FT.SEARCH i %s RETURN 1 t HIGHLIGHT" % form)).count("<b>") == 2
+    node.call("DEL", 0, 1)
+    assert find(node, forms[0]) == [] and int(info(node, "i")["num_terms"]) == 0
+
+
+def test_a_word_without_its_accents_finds_other_forms(make_node: Factory) -> None:
+    node = index_texts(make_node, "FOLDACCENTS LANGUAGE french", "élèves", "installée")
+    assert (find(node, "eleve"), find(node, "installees")) == ([0], [1])
+
+
+def test_turkish_has_two_letters_i(make_node: Factory) -> None:
+    node = index_texts(make_node, "LANGUAGE turkish", "IŞIK", "ışık", "Işık", "İZMİR", "izmir", "işik")
+    for query in "$q", '"$q"', "$q*", "@g:{$q}":
+        assert find(node, "ışık", query) == find(node, "IŞIK", query) == [0, 1, 2]
+        assert find(node, "İzmir", query) == [3, 4]
+
+
+@pytest.mark.parametrize("term", ["wi-fi", "node.js", "aujourd'hui", "โทรศัพท์มือถือ", "メモリUSB"])
+def test_a_term_of_several_pieces_finds_its_synonyms(make_node: Factory, term: str) -> None:
+    node = index_texts(make_node, "", term, "other")
+    run(node, "FT.SYNUPDATE i group other", term)
+    assert find(node, term) == find(node, "other") == [0, 1]
+
+
+def test_a_stop_word_separates_ideographs(make_node: Factory) -> None:
+    node = index_texts(make_node, "", "東京", "東a京")
+    assert find(node, "東京") == find(node, "東京", '"$q"') == [0]
+    assert 1 in find(node, "東a京") and find(node, "東a京", '"$q"') == [1]
+
+
+def test_a_backslash_separates_the_parts_of_a_path(make_node: Factory) -> None:
+    node = index_texts(make_node, "", r"C:\Users\bob")
+    assert find(node, "bob") == find(node, r"C:\Users\bob") == find(node, r"C:\Users\bob", '"$q"') == [0]
+
+
+@pytest.mark.parametrize("options, other", [("", "CAFE\u0301"), ("FOLDACCENTS", "cafe")])
+def test_a_facet_counts_the_tags_that_its_filter_finds(make_node: Factory, options: str, other: str) -> None:
+    node = index_texts(make_node, options, "café", other)
+    _, (_, tag, _, count) = run(node, "FT.AGGREGATE i * GROUPBY 1 @g REDUCE COUNT 0 AS n")
+    assert count == b"2" and find(node, tag.decode(), "@g:{$q}") == [0, 1]
+
+
+def test_an_empty_language_is_that_of_the_index(make_node: Factory) -> None:
+    node = index_texts(make_node, "LANGUAGE_FIELD language", "tents")
+    node.call("HSET", 0, "language", "")
+    assert find(node, "tent") == [0]
