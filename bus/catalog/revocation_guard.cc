@@ -11,8 +11,6 @@ namespace {
 
 // The least time without a tick that counts as a pause.
 constexpr int64_t kPauseMs = 1000;
-// For this long after a pause, a node may be working off old messages.
-constexpr int64_t kResumeMs = 5000;
 
 bool IsAbsent(const Peer& peer) { return peer.failing && !peer.reachable; }
 
@@ -46,11 +44,6 @@ std::set<std::string> RevocationGuard::Withheld() const {
   return ids;
 }
 
-bool RevocationGuard::Resuming() const {
-  const int64_t now = host_->NowMs();
-  return now >= ticked_ms_ + absence_ms_ || now < resuming_until_ms_;
-}
-
 // A faster request has had the reports of all reachable members, possibly on the node whose round has answered it.
 void RevocationGuard::AwaitMembers(int64_t submitted_ms, Done done) {
   const int64_t now = host_->NowMs();
@@ -64,9 +57,8 @@ void RevocationGuard::Stop(const std::string& why) {
 void RevocationGuard::Tick(bool serving, int64_t node_timeout_ms) {
   const int64_t now = host_->NowMs();
   if (now >= std::exchange(ticked_ms_, now) + absence_ms_) {
-    returning_ = true;
+    returning_ = resuming_ = true;
     returned_ms_ = now;
-    resuming_until_ms_ = now + kResumeMs;
   }
   absence_ms_ = std::max(kPauseMs, node_timeout_ms / 2);
   std::set<std::string> awaited = Withheld();
@@ -115,9 +107,10 @@ void RevocationGuard::TendReturn(bool serving, std::set<std::string>* awaited) {
   }
   if (!serving && present < witnesses) {
     returning_ = true;
+    resuming_ = false;
     returned_ms_ = ticked_ms_;
   } else if (!behind && answered >= std::min(witnesses, present)) {
-    returning_ = false;
+    returning_ = resuming_ = false;
   } else if (returning_) {
     awaited->merge(silent);
   }

@@ -34,8 +34,9 @@ class RevocationGuard {
   std::set<std::string> Withheld() const;
   // Until this time, no revocation can have been acknowledged without this node. After it, writes must wait.
   int64_t current_until_ms() const { return returning_ ? 0 : ticked_ms_ + absence_ms_; }
-  // Whether this node has just been paused, so that the messages that it receives may be old.
-  bool Resuming() const;
+  // After this time, the node has been paused and has yet to find out what it has missed. The messages that it receives
+  // may be old.
+  int64_t awake_until_ms() const { return resuming_ ? 0 : ticked_ms_ + absence_ms_; }
 
  private:
   struct Reply {
@@ -55,10 +56,10 @@ class RevocationGuard {
   Host* const host_;
   Ballot users_version_;
   std::deque<Reply> replies_;
-  bool returning_;
+  bool returning_, resuming_ = false;
   int64_t returned_ms_ = -1;  // only later answers count; -1 if this node has not been away since it started
   int64_t ticked_ms_, absence_ms_;
-  int64_t resuming_until_ms_ = 0, probe_ms_ = 0;
+  int64_t probe_ms_ = 0;
 };
 
 }  // namespace skein::bus::catalog

@@ -114,14 +114,15 @@ TEST_F(RevocationGuardTest, APausedNodeIsCurrentOnlyWithTheChangeThatItHasMissed
   Revoke(1);
   Run(kNodeTimeoutMs);
   EXPECT_FALSE(current());
-  EXPECT_TRUE(guard_.Resuming());
+  EXPECT_LE(guard_.awake_until_ms(), cluster_.now);
   cluster_.at(0).frozen = false;
   Run(30'000);
   EXPECT_FALSE(current());
-  EXPECT_FALSE(guard_.Resuming());
+  EXPECT_LE(guard_.awake_until_ms(), cluster_.now);
   cluster_.drops = nullptr;
   for (int step = 0; step < 200 && !current(); ++step) Run(Protocol::kBusyTickMs);
   EXPECT_TRUE(current());
+  EXPECT_GT(guard_.awake_until_ms(), cluster_.now);
   EXPECT_TRUE(cluster_.at(0).host.entries.contains("user"));
 }
 

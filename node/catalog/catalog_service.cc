@@ -32,9 +32,12 @@ void CatalogService::Publish(const CatalogReport& report) {
   may_forward_.store(report.vouches, std::memory_order_release);
   // The runner reports at every tick, so a waiting command also learns that the settling period has ended.
   const bool was_settled = settled_.exchange(settled, std::memory_order_acq_rel);
-  const int64_t was_current_until_ms = current_until_ms_.exchange(report.current_until_ms, std::memory_order_acq_rel);
-  const bool returned = report.current_until_ms != 0 && was_current_until_ms <= ReadMonoMs();
-  if ((!was_settled || returned) && running_) parts_.wake_commands();
+  const auto renews = [](std::atomic<int64_t>& permission, int64_t until_ms) {
+    return permission.exchange(until_ms, std::memory_order_acq_rel) <= ReadMonoMs() && until_ms != 0;
+  };
+  const bool may_write_again = renews(current_until_ms_, report.current_until_ms);
+  const bool may_publish_again = renews(awake_until_ms_, report.awake_until_ms);
+  if ((!was_settled || may_write_again || may_publish_again) && running_) parts_.wake_commands();
 }
 
 bool CatalogService::IsSettling() {

@@ -44,11 +44,11 @@ struct CatalogReport {
   size_t users = 0, libraries = 0, voters = 0;
   std::vector<std::string> settings;
   bool active = false;
-  bool blocked = false;                  // no catalog will arrive until an operator acts
-  bool joining = true;                   // other members have, or may have, a catalog that this node lacks
-  bool locked = false;                   // this node has lost its catalog, and only local users can log in
-  bool vouches = false;                  // see CatalogService::MayForward
-  int64_t current_until_ms = INT64_MAX;  // see bus::catalog::RevocationGuard
+  bool blocked = false;  // no catalog will arrive until an operator acts
+  bool joining = true;   // other members have, or may have, a catalog that this node lacks
+  bool locked = false;   // this node has lost its catalog, and only local users can log in
+  bool vouches = false;  // see CatalogService::MayForward
+  int64_t current_until_ms = INT64_MAX, awake_until_ms = INT64_MAX;  // see bus::catalog::RevocationGuard
 };
 
 class CatalogService {
@@ -80,8 +80,9 @@ class CatalogService {
   // Whether this node may soon have the cluster's current state, or learn that there is none. Commands that depend on
   // it wait meanwhile. It takes no lock once the node has settled.
   bool IsSettling();
-  // These two keep new data from logins that have been revoked. They take no lock unless a member is withheld.
+  // These three keep new data from logins that have been revoked. They take no lock unless a member is withheld.
   int64_t current_until_ms() const { return current_until_ms_.load(std::memory_order_acquire); }
+  int64_t awake_until_ms() const { return awake_until_ms_.load(std::memory_order_acquire); }
   bool Withholds(const std::string& member) const { return parts_.withheld->Contains(member); }
   CatalogReport report() const;
   const CatalogApplier& applier() const { return applier_; }
@@ -111,7 +112,7 @@ class CatalogService {
   std::unique_ptr<CatalogRunner> runner_;  // owned by the catalog thread after Start
   storage::Thread thread_;
   std::atomic<bool> may_forward_{false}, settled_{false};
-  std::atomic<int64_t> current_until_ms_{INT64_MAX};
+  std::atomic<int64_t> current_until_ms_{INT64_MAX}, awake_until_ms_{INT64_MAX};
 
   mutable storage::Mutex mutex_;
   storage::CondVar wake_;

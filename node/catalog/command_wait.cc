@@ -6,6 +6,7 @@
 #include "node/catalog/catalog_service.h"
 #include "node/catalog/entries.h"
 #include "node/config/common_directives.h"
+#include "node/util/clock.h"
 #include "node/util/words.h"
 
 namespace skein::node {
@@ -43,10 +44,15 @@ bool IsSharedChange(const Config& config, const CommandSpec& spec, Args argv) {
   return name == "shared-state" && !IsWord(argv[2], "STATUS") && !IsWord(argv[2], "DIRECTIVES");
 }
 
+bool MayPublish(const CommandSpec& spec) {
+  return (spec.flags & kFlagPubsub) != 0 || RunsScript(spec) || std::string_view(spec.name) == "exec";
+}
+
 }  // namespace
 
 bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv) {
   CatalogService& catalog = *node.catalog();
+  if (MayPublish(spec) && ReadMonoMs() >= catalog.awake_until_ms()) return true;
   if (!catalog.IsSettling()) [[likely]]
     return false;
   const ConfigPtr config = node.config();

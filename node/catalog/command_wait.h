@@ -11,8 +11,8 @@
 
 namespace skein::node {
 
-// Whether this command is to be tried again later, because it would now fail, or make a change that the cluster's
-// state then replaces. Its arity must have been checked.
+// Whether this command is to be tried again later, because it would now fail, make a change that the cluster's
+// state then replaces, or publish to a login that has been revoked. Its arity must have been checked.
 bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv);
 
 // Whether no revocation can have been acknowledged without this node. Otherwise writes wait.

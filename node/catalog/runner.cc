@@ -341,6 +341,7 @@ void CatalogRunner::Report() {
   report_.vouches = (informed_ || never_forms) && !lacks_state;
   report_.joining = enabled_ && (forgotten || !report_.active) && !report_.vouches;
   report_.current_until_ms = running && report_.active ? guard_->current_until_ms() : INT64_MAX;
+  report_.awake_until_ms = running && report_.active ? guard_->awake_until_ms() : INT64_MAX;
   parts_.withheld->Set(running ? guard_->Withheld() : std::set<std::string>());
   publish_(report_);
 }
@@ -373,7 +374,7 @@ void CatalogRunner::Apply(const bus::catalog::State& state, const bus::catalog::
     // This must precede the status that confirms the change.
     guard_->OnUsersChanged();
     parts_.withheld->Set(guard_->Withheld());
-    if (guard_->Resuming()) OnLate(users);
+    if (NowMs() >= guard_->awake_until_ms()) OnLate(users);
   }
   Describe(state);
 }

@@ -67,12 +67,12 @@ Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
   if (p.kind == Prepared::Kind::kUnknown && parts_.forward->AcceptLink(s, argv)) return Outcome::kStop;
   if (Refuse(s, p, argv)) return Outcome::kDone;
   if (s.queuing() && IsQueued(p)) return transactions_.Queue(s, p, argv);
-  if (p.info->word != TransactionWord::kNone) return transactions_.Execute(s, p, argv);
   // A forwarded command has passed this checkpoint on its entry.
   if (!s.st.forwarded &&
       admission::Check<admission::kBeforeLocks>(*parts_.executor, p.Work(s.caller(), argv), nullptr, nullptr).how ==
           WorkResult::kNoRoom)
     return responder_.Park(s, Park::kProgress);
+  if (p.info->word != TransactionWord::kNone) return transactions_.Execute(s, p, argv);
   if (p.kind == Prepared::Kind::kSession || AsksOwners(s, p, argv, parts_.loop->config()))
     return ExecuteOnSession(s, p, argv);
   return p.kind == Prepared::Kind::kAllShards || p.info->script ? ExecuteUnit(s, p, argv) : ExecuteOnShard(s, p, argv);

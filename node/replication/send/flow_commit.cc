@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "node/acl/access_control.h"
 #include "node/catalog/catalog_service.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/send/flow_sender.h"
@@ -10,14 +11,17 @@
 namespace skein::node {
 
 void FlowSender::NoteMembership() {
-  const Routing& routing = loop_->home().routing();
-  external_ = routing.topology() != nullptr && flow_.request.term == 0 &&
-              std::ranges::none_of(routing.topology()->nodes, [&](const auto& node) { return node.id() == replica(); });
+  const bus::Topology* const topology = loop_->home().routing().topology();
+  external_ &= topology != nullptr;
+  if (topology == nullptr || std::exchange(noted_topology_, topology->version) == topology->version) return;
+  const bool known = std::ranges::any_of(topology->nodes, [&](const auto& node) { return node.id() == replica(); });
+  external_ &= !known && flow_.request.term == 0;
+  stranger_ = !known && flow_.account != nullptr && flow_.account->name() == kMemberUser;
 }
 
 bool FlowSender::Withheld() const {
   const CatalogService* const catalog = loop_->node().catalog();
-  return catalog != nullptr && catalog->Withholds(replica());
+  return stranger_ || (catalog != nullptr && catalog->Withholds(replica()));
 }
 
 // Without write-commit quorum, or while too few copies are in sync, the commit itself may wait for this replica.

@@ -25,7 +25,7 @@ namespace {
 constexpr uint64_t kFrameBytes = 256u << 10, kSendBytes = 1u << 20;
 constexpr size_t kPieces = 8;
 constexpr std::string_view kLogReplaced = "the log has been replaced";
-constexpr std::string_view kLacksUsers = "the replica has yet to report that it has the current users";
+constexpr std::string_view kLacksUsers = "the replica is not known to be a member that has the current users";
 
 }  // namespace
 
@@ -398,6 +398,7 @@ void FlowSender::AddMessages() {
 
 void FlowSender::Send() {
   const Delegation::Hold hold(delegation_);
+  NoteMembership();
   if (Withheld()) return Close(kLacksUsers);
   if (!closed_) UpdateSendLimit();
   if (lent_) return KeepLimit();
@@ -492,7 +493,6 @@ void FlowSender::Tick() {
   if (const absl::Status fits = CheckReplicaDatabases(loop_->home().topology(), flow_.request); !fits.ok())
     return Close(TextOf(fits));
   CountOutput();
-  if (external_) NoteMembership();
   if (lent_) return Send();
   if (backlog() != source_ || cursor_->detached()) return Close(kLogReplaced);
   int64_t period = int64_t{config.repl_ping_replica_period} * 1000;

@@ -224,7 +224,9 @@ class FlowSender {
   HintQueue hints_;
   MessageQueue messages_;
   Followers::Registration gets_messages_;
-  bool external_ = false;  // the replica is not a node of this cluster
+  bool external_ = true;   // the replica has not been a node of this cluster since it connected
+  bool stranger_ = false;  // it has logged in as a member but is none, so changes of the users do not reach it
+  uint64_t noted_topology_ = UINT64_MAX;
   storage::Lsn send_limit_ = 0, reported_ = 0;
 };
 

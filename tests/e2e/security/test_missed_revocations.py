@@ -138,3 +138,29 @@ def test_a_restarted_node_shows_no_new_data(make_node: MakeNode, sharding: str, 
     deadline = time.monotonic() + 20
     while not is_refused():  # The window is short, so there is no pause.
         assert time.monotonic() < deadline
+
+
+@pytest.mark.parametrize("commands", [["PUBLISH news later"], ["MULTI", "PUBLISH news later", "EXEC"]])
+def test_a_resumed_node_publishes_nothing_to_a_deleted_user(make_node: MakeNode, commands: list[str]) -> None:
+    primary, replica, _ = nodes = form(make_node, "P00", write_commit="in-sync")
+    allow(nodes, "old")
+    with replica.client() as deleted, replica.client() as valid, replica.client() as publisher:
+        deleted.call("AUTH", "app", "old")
+        for client in (deleted, valid):
+            client.call("SUBSCRIBE", "news")
+        publisher.call("PING")
+        replica.freeze()
+        primary.call("ACL", "DELUSER", "app")
+        for command in commands:
+            publisher.send(*command.split())
+        thaw(replica)
+        assert valid.reply()[2] == b"later"
+        assert deleted.at_end()
+
+
+def test_a_forgotten_replica_gets_no_new_data(make_node: MakeNode) -> None:
+    primary, other, replica = form(make_node, "PP0", write_commit="memory")
+    for node in primary, other:
+        node.call("CLUSTER", "FORGET", replica.node_id())
+    await_that(lambda: "not known to be a member" in replica.log_text())
+    assert replica.info("replication")["master_link_status"] == "down"

@@ -54,7 +54,7 @@ def make_sharing(make_cluster: Factory) -> Factory:
 @pytest.mark.core
 def test_changes_reach_nodes_that_are_down_or_new_and_survive_a_restart(
         make_sharing: Factory, make_node: Factory) -> None:
-    nodes = make_sharing(cluster_require_full_coverage="no", cluster_node_timeout=60000)
+    nodes = make_sharing(cluster_require_full_coverage="no", cluster_node_timeout=4000)
     nodes[0].call("ACL", "SETUSER", "old", "on", ">one", *EVERYTHING)
     nodes[1].call("FUNCTION", "LOAD", library("gone", 1))
     await_that(lambda: all(accepts(node, "old", "one") and libraries(node) == {library("gone", 1)} for node in nodes))
