@@ -22,6 +22,13 @@ void Backfill::Add(const search::RegisteredIndex& index, LiveIndex& live) {
   targets_[index.id] = {index.definition, rebuilds_ ? 0 : live.counted_bytes(), complete_fields};
 }
 
+bool Backfill::TakesOverChange(uint64_t id) {
+  const auto target = targets_.find(id);
+  if (!progress_->paused || target == targets_.end() || target->second.complete_fields != 0) return false;
+  repeats_ = true;
+  return true;
+}
+
 Backfill::Result Backfill::Step(const IndexSet& indexes, const Room& room) {
   constexpr size_t kKeysPerStep = 16;
   if (targets_.empty()) return Result::kDone;
@@ -97,7 +104,7 @@ Backfill::Result Backfill::Visit(size_t keys, const IndexSet& indexes, const Roo
   cursor_ = next;
   // Keys come and go meanwhile, so only the end of the scan makes the progress complete.
   progress_->total = std::max(progress_->scanned += scanned, shard_->KeyCount(db_)) + 1;
-  if (cursor_ != 0) return Result::kProgress;
+  if (cursor_ != 0 || std::exchange(repeats_, false)) return Result::kProgress;
   for (const auto& [id, target] : targets_) indexes.live().at(id)->EndBackfill(shard_->index(), target.definition);
   return Result::kDone;
 }

@@ -47,6 +47,9 @@ class Backfill {
   bool Accepts(bool rebuilds) const { return cursor_ == 0 && rebuilds == rebuilds_; }
   void Add(const search::RegisteredIndex& index, LiveIndex& live);
   void Remove(uint64_t id) { targets_.erase(id); }
+  // Whether the index is to leave out a changed document, because it answers no queries and must not grow. The scan is
+  // then repeated.
+  bool TakesOverChange(uint64_t id);
   // Visits a few keys.
   Result Step(const IndexSet& indexes, const Room& room);
 
@@ -67,7 +70,7 @@ class Backfill {
   const storage::Shard* shard_;
   uint32_t db_;
   std::optional<uint64_t> initial_free_bytes_;
-  bool rebuilds_;
+  bool rebuilds_, repeats_ = false;
   std::map<uint64_t, Target> targets_;  // by RegisteredIndex::id
   std::shared_ptr<BackfillProgress> progress_ = std::make_shared<BackfillProgress>();
   uint64_t cursor_ = 0;

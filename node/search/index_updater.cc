@@ -1,5 +1,6 @@
 #include "node/search/index_updater.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -197,6 +198,9 @@ void IndexUpdater::PushChanges(bool record_ended) {
     indexes_->registry().ForEachCovering(key, [&](const search::RegisteredIndex& index) {
       std::optional<IndexChange> change = ChangeFor(index, key, touched, entry);
       if (!change.has_value()) return;
+      const auto takes_over = [&](Backfill& backfill) { return backfill.TakesOverChange(index.id); };
+      if (!std::holds_alternative<ErasedKey>(*change) && std::ranges::any_of(backfills_, takes_over))
+        change = ErasedKey{key};
       Outgoing& out = outgoing[index.id];
       out.definition = index.definition;
       // A deletion is never deferred, because the backfill that may replace the deferral would not find it.

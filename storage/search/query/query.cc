@@ -244,28 +244,41 @@ class QueryParser {
     if (with_synonyms && whole.kind == kExact && !options_.verbatim && !definition_.synonyms.empty())
       return WordsOrSynonyms(pieces);
     std::vector<Node> all, adjacent;
-    bool after_stop_word = false;
+    const Piece* previous = nullptr;  // the last one that is no stop word
     for (const Piece& piece : pieces) {
-      // A document has a gap where it had a stop word between two ideographs.
-      if ((std::exchange(after_stop_word, false) && !piece.is_ordinary) || piece.stands_apart)
-        all.push_back(InSequence(std::exchange(adjacent, {})));
+      if (piece.stands_apart) all.push_back(InSequence(std::exchange(adjacent, {})));
       const bool open_start = &piece == &pieces.front() && (whole.kind == kSuffix || whole.kind == kInfix);
       const bool open_end = &piece == &pieces.back() && (whole.kind == kPrefix || whole.kind == kInfix);
       const TermPattern::Kind kind = whole.kind == kFuzzy ? kFuzzy : AffixPatternKind(open_start, open_end);
       Node node = Text({piece.is_ordinary ? kind : kExact, piece.text, whole.edits});
       if (node->patterns.front().kind == kExact) {
-        after_stop_word = IsStopWord(piece.text);
-        if (after_stop_word) continue;
-        if ((fields_ & stemmed_).any()) {
-          Stems stems = Stems::Of(piece.text, piece.accented, options_.language.value_or(definition_.language));
-          node->stems.push_back(std::move(stems.plain));
-          if (!stems.accented.empty()) node->stems.push_back(std::move(stems.accented));
-        }
+        if (IsStopWord(piece.accented)) continue;
+        if ((fields_ & stemmed_).any()) node->stems = StemsOf(piece);
+      } else if (kind == kPrefix && previous != nullptr && MayBecomeStopWord(piece)) {
+        std::vector<Node> operand;
+        operand.push_back(std::move(node));
+        all.push_back(Combine(Kind::kOptional, std::move(operand)));
+        continue;
       }
+      // A document has a gap where it had stop words between two ideographs.
+      if (!adjacent.empty() && !piece.is_ordinary && !previous->is_ordinary && (&piece - 1)->is_ordinary)
+        adjacent.push_back(Text({.text = std::string(kGapWord)}));
       adjacent.push_back(std::move(node));
+      previous = &piece;
     }
     all.push_back(InSequence(std::move(adjacent)));
     return Combine(Kind::kAnd, std::move(all));
+  }
+
+  std::vector<std::string> StemsOf(const Piece& piece) const {
+    const Stems stems = Stems::Of(piece.text, piece.accented, options_.language.value_or(definition_.language));
+    return stems.accented.empty() ? std::vector{stems.plain} : std::vector{stems.plain, stems.accented};
+  }
+
+  // Whether a user who has typed this much may be typing a word that no document has in its index.
+  bool MayBecomeStopWord(const Piece& piece) const {
+    if (!piece.stands_apart) return IsStopWord(piece.accented);
+    return !options_.keep_stop_words && definition_.stop_words.AnyBeginsWith(piece.accented, definition_.accents);
   }
 
   // It is the same for all the spellings of a term that have the same pieces.
@@ -288,6 +301,7 @@ class QueryParser {
       const std::string written = SynonymKey({begin, end});
       std::vector<Node> readings;
       readings.push_back(Words({}, {begin, end}, /*with_synonyms=*/false));
+      if (readings.back() == nullptr) continue;  // A stop word has no synonyms.
       std::set<std::string_view> seen;
       for (auto [group, last] = groups_of_terms_.equal_range(written); group != last; ++group) {
         for (const std::string& term : *group->second) {

@@ -19,16 +19,28 @@ struct TextWord {
   std::string text;
   Stems stems;
   size_t begin, end;
+  bool is_stop_word, is_ideograph;
   bool found = false;
   bool continues = false;  // It is in one phrase with the previous word.
 };
 
 class WordFinder {
  public:
-  WordFinder(const Definition& definition, FieldId field, std::vector<TextWord>& words, QueryBudget& budget)
-      : field_(field), budget_(budget) {
+  WordFinder(FieldId field, std::vector<TextWord>& words, QueryBudget& budget) : field_(field), budget_(budget) {
+    TextWord* skipped = nullptr;
     for (TextWord& word : words) {
-      if (!definition.stop_words.Contains(word.text, definition.accents)) words_.push_back(&word);
+      if (word.is_stop_word) {
+        skipped = &word;
+        continue;
+      }
+      // As in the index, stop words between two ideographs are a gap.
+      if (skipped != nullptr && !skipped->is_ideograph && word.is_ideograph && !words_.empty() &&
+          words_.back()->is_ideograph) {
+        skipped->text = kGapWord;
+        words_.push_back(skipped);
+      }
+      skipped = nullptr;
+      words_.push_back(&word);
     }
   }
 
@@ -113,10 +125,12 @@ std::string ExcerptOf(std::string_view text, const Definition& definition, const
     if (!word_memory.Add(2 * (sizeof(TextWord) + word.text.size())) || !budget.Spend(1)) return;
     Stems stems =
         definition.fields[field].no_stem ? Stems() : Stems::Of(word.text, word.accented, request.query.language);
-    words.push_back({std::string(word.text), std::move(stems), word.begin, word.end});
+    words.push_back({std::string(word.text), std::move(stems), word.begin, word.end,
+                     definition.stop_words.Contains(word.accented, definition.accents),
+                     word.kind == Word::Kind::kCharacter});
   });
   if (words.empty()) return std::string(text);
-  WordFinder(definition, field, words, budget).Mark(*request.query.root);
+  WordFinder(field, words, budget).Mark(*request.query.root);
 
   std::string excerpt;
   const auto append = [&](std::string_view part) {

@@ -118,7 +118,7 @@ class WordSplitter {
     } else if (is_ascii_) {
       Emit({run_, begin_, end});
     } else {
-      if (class_ == kIdeograph && ideograph_end_ < begin_) visit_({"、", ideograph_end_, begin_, Word::Kind::kGap});
+      if (class_ == kIdeograph && ideograph_end_ < begin_) visit_({kGapWord, ideograph_end_, begin_, Word::Kind::kGap});
       Visit(run_, begin_, end, class_ == kIdeograph ? Word::Kind::kCharacter : Word::Kind::kOrdinary);
     }
     if (class_ == kIdeograph) ideograph_end_ = end;
@@ -136,7 +136,7 @@ class WordSplitter {
 
   // A stop word between two ideographs leaves a gap.
   void Emit(const Word& word) {
-    if (stop_words_ != nullptr && stop_words_->Contains(word.text, spelling_.accents)) return;
+    if (stop_words_ != nullptr && stop_words_->Contains(word.accented, spelling_.accents)) return;
     ideograph_end_ = SIZE_MAX;
     visit_(word);
   }

@@ -10,6 +10,9 @@
 
 namespace skein::storage::search {
 
+// The text of a Word of kind kGap.
+inline constexpr std::string_view kGapWord = "、";
+
 struct Word {
   enum class Kind : uint8_t {
     kOrdinary,

@@ -130,6 +130,7 @@ StopWords::StopWords(std::span<const std::string_view> words) {
   words_.erase(std::unique(words_.begin(), words_.end()), words_.end());
   for (const Accents accents : {Accents::kKept, Accents::kFolded}) {
     std::vector<std::string>& list = normalized_[static_cast<size_t>(accents)];
+    if (accents == Accents::kFolded) list = normalized_[static_cast<size_t>(Accents::kKept)];
     for (const std::string& word : words_)
       longest_ = std::max(longest_, list.emplace_back(NormalizeWord(word, {accents})).size());
     std::sort(list.begin(), list.end());
@@ -139,6 +140,12 @@ StopWords::StopWords(std::span<const std::string_view> words) {
 bool StopWords::Contains(std::string_view word, Accents accents) const {
   return word.size() <= longest_ &&
          std::ranges::binary_search(normalized_[static_cast<size_t>(accents)], word, std::less<>());
+}
+
+bool StopWords::AnyBeginsWith(std::string_view prefix, Accents accents) const {
+  const std::vector<std::string>& list = normalized_[static_cast<size_t>(accents)];
+  const auto next = std::ranges::lower_bound(list, prefix, std::less<>());
+  return next != list.end() && next->starts_with(prefix);
 }
 
 }  // namespace skein::storage::search

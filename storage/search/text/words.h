@@ -48,8 +48,9 @@ class StopWords {
   StopWords();
   explicit StopWords(std::span<const std::string_view> words);
 
-  // The word must have been normalized with the same choice of accents.
+  // The word must be normalized, but have its accents. With kFolded, a stop word may also be written without its own.
   bool Contains(std::string_view word, Accents accents = Accents::kKept) const;
+  bool AnyBeginsWith(std::string_view prefix, Accents accents) const;
   bool is_default() const { return default_; }
   // The words are case-folded, sorted and distinct.
   const std::vector<std::string>& words() const { return words_; }

@@ -55,9 +55,28 @@ def test_a_term_of_several_pieces_finds_its_synonyms(make_node: Factory, term: s
 
 
 def test_a_stop_word_separates_ideographs(make_node: Factory) -> None:
-    node = index_texts(make_node, "", "東京", "東a京")
+    node = index_texts(make_node, "", "東京", "東a京", "東 x 京")
     assert find(node, "東京") == find(node, "東京", '"$q"') == [0]
-    assert 1 in find(node, "東a京") and find(node, "東a京", '"$q"') == [1]
+    assert find(node, "東a京") == find(node, "東a京", '"$q"') == [1]
+    assert run(node, 'FT.SEARCH i "東a京" RETURN 1 t HIGHLIGHT')[2][1].decode() == "<b>東a京</b>"
+
+
+def test_a_prefix_completes_a_stop_word_too(make_node: Factory) -> None:
+    node = index_texts(make_node, "", "Light tent for hiking", "Light bag", "维生素A")
+    text = "light tent for hiking"
+    assert [find(node, text[:end], "$q*") for end in range(9, len(text))] == [[0]] * (len(text) - 9)
+    assert (find(node, "light te", "$q*"), find(node, "fo", "$q*"), find(node, "维生素A", "$q*")) == ([0], [], [2])
+
+
+def test_folding_accents_makes_no_stop_words(make_node: Factory) -> None:
+    node = index_texts(make_node, "FOLDACCENTS LANGUAGE french", "un thé vert", "un café vert")
+    assert find(node, "thé") == find(node, "thé vert") == find(node, "thé vert", '"$q"') == [0]
+
+
+def test_a_stop_word_does_not_require_its_synonyms(make_node: Factory) -> None:
+    node = index_texts(make_node, "", "red shoes")
+    run(node, "FT.SYNUPDATE i group it informatics")
+    assert find(node, "it red") == [0]
 
 
 def test_a_backslash_separates_the_parts_of_a_path(make_node: Factory) -> None:

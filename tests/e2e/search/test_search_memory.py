@@ -148,6 +148,21 @@ def test_an_index_that_cannot_fit_costs_no_keys_on_any_copy(make_node: Factory) 
     assert primary.call("DBSIZE") == backfills.DOCUMENTS
 
 
+def test_a_paused_index_does_not_grow_with_writes_and_misses_none(make_node: Factory) -> None:
+    primary, replica = standalone(make_node), standalone(make_node, maxmemory="6mb", search_timeout=0)
+    write(primary, searches.wordy_writes(10000, 20))
+    run(primary, "FT.CREATE i SCHEMA text TEXT NOSTEM")
+    replicas.follow(replica, primary)
+    await_paused(replica)
+    write(primary, [("HSET", "d:%d" % n, "text", "new " + " ".join("v%dx%d" % (n, i) for i in range(20)))
+                    for n in range(10000)])
+    await_that(lambda: replica.call("HGET", "d:9999", "text").startswith(b"new"))
+    await_that(lambda: replica.info("search")["search_indexing_backlog"] == "0")
+    assert counted(replica) < 9 << 20
+    replica.call("CONFIG", "SET", "maxmemory", 0)
+    await_that(lambda: run(replica, "FT.SEARCH i new LIMIT 0 0") == [10000])
+
+
 def test_no_key_is_evicted_when_a_table_of_a_hopeless_index_doubles(make_node: Factory) -> None:
     """The amounts of free memory span a factor of two, so some of them end just where the table of terms doubles."""
     node = standalone(make_node, maxmemory_policy="allkeys-lru")
