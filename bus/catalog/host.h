@@ -31,6 +31,8 @@ class Host {
   // Reports entries whose change may have been acknowledged to a client before it took effect on this node. In the
   // meantime, this node may have accepted logins that the new entries reject.
   virtual void OnLate(const std::vector<std::string>& keys) = 0;
+  // Another node has named members that have missed a revocation. This node's answer confirms that it withholds them.
+  virtual void OnAbsent() {}
 
   // These are called only while there is no state.
   virtual Contents OwnContents() = 0;

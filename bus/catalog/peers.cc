@@ -95,8 +95,13 @@ const Peer* Peers::TakeStatus(const std::string& from, const proto::CatalogMessa
   peer.contents = {status.users(), status.libraries()};
   peer.configured = status.configured();
   if (version >= acceptor_->state().version) peer.away = false;
-  if (!message.wants_status() && message.body_case() == proto::CatalogMessage::BODY_NOT_SET)
+  if (!message.wants_status() && message.body_case() == proto::CatalogMessage::BODY_NOT_SET) {
+    ++peer.answers;
     peer.answered_ms = host_->NowMs();
+  }
+  for (const std::string& id : message.absent()) {
+    if (const auto absent = peers_.find(id); absent != peers_.end()) absent->second.away = true;
+  }
   highest_promise_ = std::max(highest_promise_, promised);
   if (!status.has_reviewed()) peer.missed = peer.missed_next = {};  // it is off
   if (Ballot::Of(status.reviewed()) == peer.missed) peer.missed = std::exchange(peer.missed_next, {});
@@ -139,7 +144,11 @@ void Peers::Send(const std::string& to, proto::CatalogMessage message) {
   host_->Send(to, Serialize(std::move(message)));
 }
 
-void Peers::Probe(const std::string& id) { Send(id, ProbeMessage()); }
+void Peers::Probe(const std::string& id, const std::set<std::string>& absent) {
+  proto::CatalogMessage message = ProbeMessage();
+  message.mutable_absent()->Add(absent.begin(), absent.end());
+  Send(id, std::move(message));
+}
 
 void Peers::SendToAll(const proto::CatalogMessage& message, const Filter& filter) {
   const std::string bytes = Serialize(message);

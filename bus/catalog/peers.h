@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -42,7 +43,8 @@ struct Peer {
   Ballot promised, version;
   Contents contents;
   uint64_t configured = 0;
-  int64_t answered_ms = -1;  // when it last answered a message of this node
+  uint64_t answers = 0;      // how many messages of this node it has answered
+  int64_t answered_ms = -1;  // when it last did
 
   // `missed` is the first version that was acknowledged to a client before this peer had reported it. It is kept until
   // the peer confirms that it knows this. `missed_next` is the next such version.
@@ -63,8 +65,8 @@ class Peers {
   const Peer* TakeStatus(const std::string& from, const proto::CatalogMessage& message);
   // Adds this node's status.
   void Send(const std::string& to, proto::CatalogMessage message);
-  // Asks for the member's status.
-  void Probe(const std::string& id);
+  // Asks for the member's status, and tells it which members are `absent`.
+  void Probe(const std::string& id, const std::set<std::string>& absent = {});
   // Sends to the reachable members that may take part, or to those of them that `filter` accepts.
   using Filter = std::function<bool(const std::string& id, const Peer& peer)>;
   void SendToAll(const proto::CatalogMessage& message, const Filter& filter = nullptr);

@@ -74,6 +74,7 @@ void Protocol::Receive(const std::string& from, std::string_view bytes) {
   if (acceptor_.state().version != before) OnNewVersion(from, /*first=*/before.empty());
   const Ballot missed = Ballot::Of(message.missed());
   if (!missed.empty() && missed <= acceptor_.state().version) acceptor_.OnMissed(missed);
+  if (message.absent_size() != 0) host_->OnAbsent();
   if (message.wants_status()) peers_.Send(from, {});
   // Messages about turns often overtake the update of the current round, which need not be fetched.
   if (!distrusts && !message.has_turn()) catch_up_.Consider(from, *peer);

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -76,8 +77,8 @@ class Protocol {
   bool HeardFromAll() const;
   const Saved& saved() const { return acceptor_.saved(); }
   const std::map<std::string, Peer>& peers() const { return peers_.all(); }
-  // Asks a member for its status.
-  void Probe(const std::string& id) { peers_.Probe(id); }
+  // See Peers.
+  void Probe(const std::string& id, const std::set<std::string>& absent) { peers_.Probe(id, absent); }
 
   // Returns the reply that a node with cluster-shared-state off sends to a message, or "" if no reply is needed.
   static std::string Decline(std::string_view bytes);

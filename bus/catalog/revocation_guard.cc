@@ -14,7 +14,7 @@ constexpr int64_t kPauseMs = 1000;
 
 bool IsAbsent(const Peer& peer) { return peer.failing && !peer.reachable; }
 
-// Its link has ended without a timeout, as when its process ends. All members notice that at once, and withhold it.
+// Its link has ended without a timeout, as when its process ends.
 bool HasHungUp(const Peer& peer, int64_t now_ms) {
   return !peer.reachable && !peer.pinged && now_ms - peer.lost_ms >= kPauseMs;
 }
@@ -27,11 +27,15 @@ RevocationGuard::RevocationGuard(Protocol* protocol, Host* host)
       users_version_(version()),
       returning_(!version().empty()),
       ticked_ms_(host->NowMs()),
-      absence_ms_(kPauseMs) {}
+      absence_ms_(kPauseMs) {
+  for (const auto& [id, token] : protocol->saved().state.voters) uncompared_.insert(id);
+}
 
 // A member without a state has its own users, which no change of the catalog revokes.
 bool RevocationGuard::Lacks(const std::string& id, const Peer& peer, Ballot wanted) const {
-  const bool shares = peer.heard ? !peer.version.empty() : protocol_->saved().state.voters.contains(id);
+  const Voters& voters = protocol_->saved().state.voters;
+  const auto voter = voters.find(id);
+  const bool shares = !peer.version.empty() || (voter != voters.end() && peer.MayBe(voter->second));
   return shares && !peer.forgot_us && peer.version < wanted;
 }
 
@@ -39,7 +43,7 @@ std::set<std::string> RevocationGuard::Withheld() const {
   std::set<std::string> ids;
   const int64_t now = host_->NowMs();
   for (const auto& [id, peer] : protocol_->peers()) {
-    if (peer.HasBeenAway(now) && Lacks(id, peer, users_version_)) ids.insert(id);
+    if (uncompared_.contains(id) || (peer.HasBeenAway(now) && Lacks(id, peer, users_version_))) ids.insert(id);
   }
   return ids;
 }
@@ -61,26 +65,60 @@ void RevocationGuard::Tick(bool serving, int64_t node_timeout_ms) {
     returned_ms_ = now;
   }
   absence_ms_ = std::max(kPauseMs, node_timeout_ms / 2);
+  std::erase_if(uncompared_, [this](const std::string& id) {
+    const auto found = protocol_->peers().find(id);
+    if (found == protocol_->peers().end()) return true;
+    return found->second.forgot_us || (found->second.heard && found->second.version <= version());
+  });
   std::set<std::string> awaited = Withheld();
   TendReplies(&awaited);
   TendReturn(serving, &awaited);
   std::erase_if(awaited, [this](const std::string& id) { return !protocol_->peers().at(id).reachable; });
   if (awaited.empty() || now < probe_ms_) return;
   probe_ms_ = now + kResendMs;
-  for (const std::string& id : awaited) protocol_->Probe(id);
+  const std::set<std::string> absent = replies_.empty() ? std::set<std::string>() : replies_.front().absent;
+  for (const std::string& id : awaited) protocol_->Probe(id, absent);
+}
+
+const Peer* RevocationGuard::FindUnconfirmed(Reply* reply, std::set<std::string>* awaited) {
+  const Peer* late = nullptr;
+  std::set<std::string> absent;
+  for (const auto& [id, peer] : protocol_->peers()) {
+    if (!Lacks(id, peer, reply->version)) continue;
+    if (IsAbsent(peer) || (!peer.owner && HasHungUp(peer, ticked_ms_))) {
+      absent.insert(id);
+      continue;
+    }
+    reply->thorough |= !peer.reachable || peer.HasBeenAway(ticked_ms_);
+    if (!reply->thorough) continue;
+    late = &peer;
+    awaited->insert(id);
+  }
+  if (late != nullptr || std::ranges::includes(reply->absent, absent)) return late;
+  reply->absent = std::move(absent);
+  for (const auto& [id, peer] : protocol_->peers()) reply->answers[id] = peer.answers;
+  probe_ms_ = 0;
+  return nullptr;
+}
+
+// The others may not have noticed yet that those members are absent, and would go on sending them new data.
+const Peer* RevocationGuard::FindUninformed(const Reply& reply, std::set<std::string>* awaited) const {
+  const Peer* late = nullptr;
+  for (const auto& [id, peer] : protocol_->peers()) {
+    const auto before = reply.answers.find(id);
+    if (before == reply.answers.end() || peer.answers != before->second) continue;
+    if (!peer.reachable || peer.forgot_us || peer.version.empty()) continue;
+    late = &peer;
+    awaited->insert(id);
+  }
+  return late;
 }
 
 void RevocationGuard::TendReplies(std::set<std::string>* awaited) {
   for (; !replies_.empty(); replies_.pop_front()) {
     Reply& reply = replies_.front();
-    const Peer* late = nullptr;
-    for (const auto& [id, peer] : protocol_->peers()) {
-      if (IsAbsent(peer) || (!peer.owner && HasHungUp(peer, ticked_ms_)) || !Lacks(id, peer, reply.version)) continue;
-      reply.thorough |= !peer.reachable || peer.HasBeenAway(ticked_ms_);
-      if (!reply.thorough) continue;
-      late = &peer;
-      awaited->insert(id);
-    }
+    const Peer* late = FindUnconfirmed(&reply, awaited);
+    if (late == nullptr) late = FindUninformed(reply, awaited);
     if (late != nullptr && ticked_ms_ < reply.deadline_ms) return;
     reply.done(late == nullptr ? absl::OkStatus()
                                : absl::DeadlineExceededError(absl::StrCat(late->name(), " has not applied it")));

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 
@@ -30,7 +31,8 @@ class RevocationGuard {
   // Answers the requests that are left.
   void Stop(const std::string& why);
 
-  // The members that have been away, and have not yet reported the last change of a user.
+  // The members that have been away, and have not yet reported the last change of a user. After a start, also
+  // those with which this node has yet to catch up, because they may remember a newer state than its file has.
   std::set<std::string> Withheld() const;
   // Until this time, no revocation can have been acknowledged without this node. After it, writes must wait.
   int64_t current_until_ms() const { return returning_ ? 0 : ticked_ms_ + absence_ms_; }
@@ -44,11 +46,15 @@ class RevocationGuard {
     bool thorough;  // false if all reachable members are known to have the version
     int64_t deadline_ms;
     Done done;
+    std::set<std::string> absent = {};             // the members without which it is to be sent
+    std::map<std::string, uint64_t> answers = {};  // Peer::answers when the others were first told of those
   };
 
   Ballot version() const { return protocol_->saved().state.version; }
   bool Lacks(const std::string& id, const Peer& peer, Ballot wanted) const;
-  // These two add the members whose status they need to `awaited`.
+  // These four add the members whose status they need to `awaited`. The first two return one of those, or null.
+  const Peer* FindUnconfirmed(Reply* reply, std::set<std::string>* awaited);
+  const Peer* FindUninformed(const Reply& reply, std::set<std::string>* awaited) const;
   void TendReplies(std::set<std::string>* awaited);
   void TendReturn(bool serving, std::set<std::string>* awaited);
 
@@ -56,6 +62,7 @@ class RevocationGuard {
   Host* const host_;
   Ballot users_version_;
   std::deque<Reply> replies_;
+  std::set<std::string> uncompared_;  // the voters that may have been ahead ever since this node started
   bool returning_, resuming_ = false;
   int64_t returned_ms_ = -1;  // only later answers count; -1 if this node has not been away since it started
   int64_t ticked_ms_, absence_ms_;

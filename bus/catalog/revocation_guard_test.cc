@@ -108,6 +108,20 @@ TEST_F(RevocationGuardTest, TheReplyWaitsForAMemberThatHasHungUpOnlyIfItOwnsSlot
   EXPECT_EQ(guard_.Withheld(), std::set{Id(4)});
 }
 
+TEST_F(RevocationGuardTest, TheReplyWaitsUntilTheOthersKnowWhoIsAbsent) {
+  cluster_.at(4).frozen = true;
+  Revoke(0);
+  Run(3000);
+  cluster_.at(3).frozen = true;
+  Suspect({4});
+  Run(3000);
+  EXPECT_FALSE(reply_.has_value());
+  cluster_.at(3).frozen = false;
+  Run(500);
+  EXPECT_EQ(reply_, absl::OkStatus());
+  for (int n = 1; n < 4; ++n) EXPECT_TRUE(cluster_.at(n).protocol->peers().at(Id(4)).HasBeenAway(cluster_.now)) << n;
+}
+
 TEST_F(RevocationGuardTest, APausedNodeIsCurrentOnlyWithTheChangeThatItHasMissed) {
   cluster_.at(0).frozen = true;
   cluster_.drops = [](int from, int to) { return from == 0 || to == 0; };

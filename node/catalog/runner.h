@@ -45,6 +45,7 @@ class CatalogRunner final : private bus::catalog::Host {
   absl::Status Save(const bus::catalog::Saved& saved, const proto::CatalogRecord* added) override;
   void Apply(const bus::catalog::State& state, const bus::catalog::Changes& changes, bool first) override;
   void OnLate(const std::vector<std::string>& keys) override;
+  void OnAbsent() override { parts_.withheld->Set(guard_->Withheld()); }
   bus::catalog::Contents OwnContents() override;
   bus::catalog::Entries OwnEntries() override;
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "bus/link/socket.h"
+#include "node/catalog/catalog_service.h"
 #include "node/catalog/member_login.h"
 #include "node/config/tls_only.h"
 #include "node/replication/loop_replication.h"
@@ -65,6 +66,10 @@ void FlowDial::Fail(const std::string& why, Reason reason) {
 
 void FlowDial::Start() {
   callbacks_.state(FlowState::kConnecting);
+  // The primary may remember that this node had newer users than its restored file has.
+  const CatalogService* const catalog = loop_->node().catalog();
+  if (catalog != nullptr && catalog->Withholds(upstream_.id))
+    return Fail("this node has yet to compare its users with those of that node", Reason::kNotReady);
   if (!Dialer::IsAddress(upstream_.host)) return loop_->names().Find(upstream_.host, self_);
   addresses_ = {upstream_.host};
   Connect();

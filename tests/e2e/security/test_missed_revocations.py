@@ -1,6 +1,7 @@
 """What is written or published after a revocation never reaches the revoked login, even on a node that was away."""
 
 import contextlib
+import shutil
 import signal
 import time
 from collections.abc import Callable
@@ -164,3 +165,43 @@ def test_a_forgotten_replica_gets_no_new_data(make_node: MakeNode) -> None:
         node.call("CLUSTER", "FORGET", replica.node_id())
     await_that(lambda: "not known to be a member" in replica.log_text())
     assert replica.info("replication")["master_link_status"] == "down"
+
+
+def test_the_primary_need_not_have_noticed_that_its_replica_is_away(make_node: MakeNode) -> None:
+    primary, replica, other = nodes = form(make_node, "P0S", write_commit="memory")
+    primary.call("CONFIG", "SET", "cluster-node-timeout", 60000)
+
+    def revoke_and_write() -> None:
+        other.call("ACL", "SETUSER", "app", "resetpass", ">new")
+        primary.call("SET", KEY, "later")
+        await_that(lambda: "not known to be a member" in primary.log_text())
+
+    allow(nodes, "old")
+    assert b"later" not in read_until_closed(replica, "old", revoke_and_write)
+
+
+def test_a_restored_replica_shows_no_new_data(make_node: MakeNode) -> None:
+    primary, replica, _ = nodes = form(make_node, "P00", write_commit="memory", appendonly="yes")
+    allow(nodes, "old")
+    replica.terminate()
+    backup = shutil.copytree(replica.folder, str(replica.folder) + ".backup")
+    replica.start()
+    primary.call("ACL", "SETUSER", "app", "resetpass", ">new")
+    await_that(lambda: accepts(replica, "app", "new"))
+    replica.kill()
+    primary.call("SET", KEY, "later")
+    shutil.rmtree(replica.folder)
+    shutil.move(backup, replica.folder)
+
+    def is_refused() -> bool:
+        with contextlib.suppress(OSError), replica.client() as client:
+            if str(reply := client.pipeline([["AUTH", "app", "old"]])[0]).startswith("WRONGPASS"):
+                return True
+            while reply == b"OK":
+                assert client.pipeline([["READONLY"], ["GET", KEY]])[1] != b"later" and time.monotonic() < deadline
+        return False
+
+    replica.launch()
+    deadline = time.monotonic() + 20
+    while not is_refused():  # The window is short, so there is no pause.
+        assert time.monotonic() < deadline
