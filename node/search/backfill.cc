@@ -33,6 +33,12 @@ Backfill::Result Backfill::Step(const IndexSet& indexes, const Room& room) {
   constexpr size_t kKeysPerStep = 16;
   if (targets_.empty()) return Result::kDone;
   if (!initial_free_bytes_.has_value()) initial_free_bytes_ = room.free_bytes;
+  // The memory of documents that have been erased for later is needed again, so it does not end a pause.
+  const int64_t headroom = static_cast<int64_t>(room.limit + GrownBytes(indexes) - room.used_bytes);
+  if (!progress_->paused) pause_ = {room.limit, headroom, room.evicts};
+  const bool has_no_more = room.limit != 0 && room.limit == pause_.limit && room.evicts == pause_.evicts &&
+                           headroom <= pause_.headroom + static_cast<int64_t>(room.limit / 32);
+  if (progress_->paused && repeats_ && has_no_more) return Result::kPaused;
   Result result = Visit(kKeysPerStep, indexes, room);
   if (result == Result::kPaused) result = Visit(1, indexes, room);
   if (result != Result::kAwaitsWorkers) progress_->paused = result == Result::kPaused;

@@ -67,6 +67,13 @@ class Backfill {
     size_t complete_fields;  // A document that has none of the later fields is already indexed correctly.
   };
 
+  // The room that was left when the backfill last ran.
+  struct Pause {
+    uint64_t limit = 0;
+    int64_t headroom = 0;  // what maxmemory leaves for these indexes in total
+    bool evicts = false;
+  };
+
   const storage::Shard* shard_;
   uint32_t db_;
   std::optional<uint64_t> initial_free_bytes_;
@@ -74,6 +81,7 @@ class Backfill {
   std::map<uint64_t, Target> targets_;  // by RegisteredIndex::id
   std::shared_ptr<BackfillProgress> progress_ = std::make_shared<BackfillProgress>();
   uint64_t cursor_ = 0;
+  Pause pause_;
 };
 
 }  // namespace skein::node

@@ -18,14 +18,19 @@ namespace {
 struct SuccessorSurvey {
   void Finish() const {
     Successors successors;
-    for (const auto& [id, indexing] : answers) {
-      if (indexing.has_value()) (*indexing ? successors.indexing : successors.indexed).push_back(id);
+    // An index that the primary cannot build either is no reason to avoid a replica.
+    const uint64_t paused = of_primary.has_value() ? of_primary->search_backfills_paused() : UINT64_MAX;
+    for (const auto& [id, status] : answers) {
+      if (!status.has_value()) continue;
+      const bool lacks = status->not_ready() == bus::kAwaitsIndexes || status->search_backfills_paused() > paused;
+      (lacks ? successors.indexing : successors.indexed).push_back(id);
     }
     done(successors);
   }
 
   std::function<void(const Successors&)> done;
-  std::vector<std::pair<std::string, std::optional<bool>>> answers;
+  std::vector<std::pair<std::string, std::optional<proto::NodeStatus>>> answers;
+  std::optional<proto::NodeStatus> of_primary;
   std::atomic<size_t> unanswered = 0;
 };
 
@@ -48,16 +53,18 @@ void SurveySuccessors(const Node& node, const bus::Topology& cluster, bus::NodeI
   std::ranges::stable_sort(replicas, {}, [](const bus::TopologyNode* replica) { return replica->traits.order(); });
   const auto survey = std::make_shared<SuccessorSurvey>();
   survey->done = std::move(done);
-  survey->unanswered = replicas.size();
+  const bool asks_primary = primary == 0 || cluster.nodes[primary].reachable();
+  survey->unanswered = replicas.size() + (asks_primary ? 1 : 0);
   for (const bus::TopologyNode* replica : replicas) survey->answers.emplace_back(replica->id(), std::nullopt);
-  for (size_t i = 0; i < replicas.size(); ++i) {
-    node.bus()->Submit(bus::InquireCommand{replicas[i]->id()}, [survey, i](const bus::OperatorReply& reply) {
-      proto::NodeStatus status;
-      if (reply.kind == bus::OperatorReply::Kind::kStatus && status.ParseFromString(reply.text))
-        survey->answers[i].second = status.not_ready() == bus::kAwaitsIndexes;
+  const auto ask = [&](const std::string& id, std::optional<proto::NodeStatus>* answer) {
+    node.bus()->Submit(bus::InquireCommand{id}, [survey, answer](const bus::OperatorReply& reply) {
+      if (reply.kind == bus::OperatorReply::Kind::kStatus && !answer->emplace().ParseFromString(reply.text))
+        answer->reset();
       if (--survey->unanswered == 0) survey->Finish();
     });
-  }
+  };
+  if (asks_primary) ask(cluster.nodes[primary].id(), &survey->of_primary);
+  for (auto& [id, answer] : survey->answers) ask(id, &answer);
 }
 
 }  // namespace skein::node

@@ -209,7 +209,9 @@ void CoordinatedFailover::TakeOver(const LogsyncRequest& request, const Done& do
   if (const absl::Status whole = replication.CheckWhole(); !whole.ok()) return done(whole);
   if (!copy_->was_linked()) return refuse("the failover target has not finished its full synchronization");
   if (info.flows.front().received < request.end) return refuse("the failover target has not caught up");
-  if (request.end != 0 && node_->search()->AwaitsIndexes(/*is_replica=*/true)) return refuse(kTargetIsIndexing);
+  SearchService& search = *node_->search();
+  if (request.end != 0 && (search.AwaitsIndexes(/*is_replica=*/true) || search.Figures().backfills_paused != 0))
+    return refuse(kTargetIsIndexing);
   LOG(INFO) << "FAILOVER: taking over from " << info.upstream->host << ":" << info.upstream->port;
   predecessor_ = request.replica_id;
   replication.Promote(0, [this, done, primary = *info.upstream](const absl::Status& status) {

@@ -101,3 +101,25 @@ def test_a_standalone_replica_refuses_to_take_over(make_node: Factory, way: str)
     successor = indexing if way == "FORCE" else other
     await_that(lambda: successor.info("replication")["role"] == "master", primary.log_text)
     assert successor.call("GET", "written") == b"1"
+
+
+@pytest.mark.parametrize("clustered", [True, False])
+def test_a_replica_whose_backfill_is_paused_is_passed_over(make_node: Factory, clustered: bool) -> None:
+    if clustered:
+        primary, paused, other = sentinels.form(make_node, cluster_node_timeout=30000)
+        other.call("CONFIG", "SET", "replica-priority", 200)
+    else:
+        primary, paused, other = (standalone(make_node) for _ in range(3))
+        for replica in paused, other:
+            replicas.follow(replica, primary)
+    searches.fill(primary, 10000)
+    paused.call("CONFIG", "SET", "maxmemory", "4mb")
+    run(primary, "FT.CREATE i SCHEMA text TEXT")
+    await_that(lambda: paused.info("search")["search_backfills_paused"] == "1")
+    if clustered:
+        assert primary.terminate() == 0
+    else:
+        run(primary, "FAILOVER TO 127.0.0.1", paused.port)
+        await_that(lambda: "still building its search indexes" in primary.log_text())
+        await_that(lambda: run(primary, "FAILOVER"))
+    await_that(lambda: other.info("replication")["role"] == "master", primary.log_text)

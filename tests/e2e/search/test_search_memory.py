@@ -154,11 +154,14 @@ def test_a_paused_index_does_not_grow_with_writes_and_misses_none(make_node: Fac
     run(primary, "FT.CREATE i SCHEMA text TEXT NOSTEM")
     replicas.follow(replica, primary)
     await_paused(replica)
+    await_that(lambda: replica.info("search")["search_indexing_backlog"] == "0")
+    progress = replica.info("search")["search_backfill_progress"]
     write(primary, [("HSET", "d:%d" % n, "text", "new " + " ".join("v%dx%d" % (n, i) for i in range(20)))
                     for n in range(10000)])
     await_that(lambda: replica.call("HGET", "d:9999", "text").startswith(b"new"))
     await_that(lambda: replica.info("search")["search_indexing_backlog"] == "0")
     assert counted(replica) < 9 << 20
+    assert float(replica.info("search")["search_backfill_progress"]) < float(progress) + 0.05
     replica.call("CONFIG", "SET", "maxmemory", 0)
     await_that(lambda: run(replica, "FT.SEARCH i new LIMIT 0 0") == [10000])
 
