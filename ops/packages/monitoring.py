@@ -52,7 +52,9 @@ def alerts(objects: dict[str, Any]) -> str:
 def dashboard(objects: dict[str, Any]) -> str:
     board = for_job(json.loads(objects["ConfigMap"]["data"]["skein.json"]), "$job")
     source, variable, _ = board["templating"]["list"]
-    variable.update(name="job", query="label_values(skein_info, job)", current={"text": "skein", "value": "skein"})
+    # A job keeps its `up` series while its nodes are down, so Grafana does not switch to another cluster.
+    variable.update(name="job", type="query", datasource={"type": "prometheus", "uid": "${source}"}, refresh=2,
+                    query="label_values(up, job)", current={"text": "skein", "value": "skein"})
     board.update(title="Skein", uid="skein", templating={"list": [source, variable]})
     panels = ",\n".join(map(json.dumps, board.pop("panels")))  # one line each
     return '%s, "panels": [\n%s\n]}\n' % (json.dumps(board)[:-1], panels)

@@ -118,3 +118,12 @@ def test_a_pod_stops_within_minutes_and_a_sync_fails_within_minutes(render: Rend
     jobs = {one["metadata"]["name"]: one["spec"] for one in of(objects, "Job")}
     assert jobs["kv-skein-check"]["activeDeadlineSeconds"] == 600
     assert "--timeout=600" in str(jobs["kv-skein-scale"]) and "FailJob" in str(jobs["kv-skein-scale"])
+
+
+def test_the_dashboard_stays_with_its_release_when_that_has_no_series(render: Render) -> None:
+    """Grafana gives a query variable its first option if the saved value is no longer among them."""
+    (dashboard,) = [one for one in of(render("metrics.dashboard.enabled=true"), "ConfigMap")
+                    if one["metadata"]["name"].endswith("-dashboard")]
+    (text,) = dashboard["data"].values()
+    variables = {one["name"]: one["type"] for one in json.loads(text)["templating"]["list"]}
+    assert variables == {"source": "datasource", "namespace": "textbox", "release": "textbox"}

@@ -26,6 +26,7 @@ class Pod:
     deleted: bool = False
     hook: subprocess.Popen | None = None
     signalled: bool = False
+    stuck: bool = False  # The kubelet neither signals nor removes it.
 
 
 class StatefulSet(contextlib.ExitStack):
@@ -40,7 +41,7 @@ class StatefulSet(contextlib.ExitStack):
         self.pods: dict[int, Pod] = {}
         self.events: list[str] = []
         self.refusal = 0  # the status with which the API answers every request
-        self.refused = 0
+        self.refused = self.listings = 0
         self.budget = True  # whether the disruption budget allows an eviction
         self.conditions: list[Object] = []  # that the controller has written to its Deployment
         self.annotations: dict[str, str] = {}  # of the StatefulSet, besides its checksum
@@ -117,7 +118,7 @@ class StatefulSet(contextlib.ExitStack):
             self.pods[ordinal] = self._start(ordinal)
         pod = self.pods[ordinal]
         pod.ready = self._is_ready(pod.node)
-        if not pod.deleted and ordinal < self.size:
+        if pod.stuck or (not pod.deleted and ordinal < self.size):
             return
         pod.deleted = True
         pod.hook = pod.hook or self._run("pre-stop", "--first-set=kv", "--grace=0", POD_NAME="kv-%d" % ordinal,
@@ -130,6 +131,7 @@ class StatefulSet(contextlib.ExitStack):
             pod.node.process.terminate()
 
     def _list_pods(self) -> list[Object]:
+        self.listings += 1
         return [{"metadata": {"name": "kv-%d" % ordinal, "uid": pod.uid, "deletionTimestamp": "now" * pod.deleted,
                               "labels": {"controller-revision-hash": pod.revision}},
                  "status": {"podIP": pod.node.announced, "conditions": [{"type": "Ready", "status": str(pod.ready)}]}}

@@ -56,6 +56,9 @@ class ReleaseController {
     const std::string name = arguments_->Value("--name"), text = pending.ok() ? *pending : Message(pending.status());
     if (pending.ok() && text.empty()) progress_ = {};
     if (pending.ok() && !text.empty()) advanced_ |= progress_.IsNew(fmt::format("{} {}", outdated_pods_, text));
+    // Kubernetes never lets a complete Deployment time out, so a rollout that begins with an error must start the
+    // clock.
+    advanced_ |= !text.empty() && published_ == "";
     if (name.empty() || (published_ == text && !advanced_)) return;
     // The next round repeats a report that has failed.
     if (!api_.ReportController(name, text, advanced_).ok()) return;

@@ -86,6 +86,13 @@ void SizeKeeper::StopWaitingPod(const std::vector<StatefulSetState>& sets) {
   }
   next_to_stop_.Update(next == nullptr ? "" : next->uid);
   if (next == nullptr || !others_ready || !next_to_stop_.HasLasted(options_.grace)) return;
+  // Kubernetes calls no terminating pod ready. One whose node has stopped may have the other copy of the same keys.
+  for (const StatefulSetState& set : sets) {
+    const auto is_down = [&](const PodState& pod) {
+      return pod.terminating && &pod != next && !live_.Ask(pod.name, {"PING"}).ok();
+    };
+    if (std::ranges::any_of(set.pods, is_down)) return;
+  }
   // A node that stops does not reply. If it has not stopped, the next round repeats the command.
   live_.Ask(next->name, {"SHUTDOWN"}).IgnoreError();
 }

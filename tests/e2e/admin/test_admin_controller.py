@@ -74,10 +74,23 @@ def test_a_restart_waits_for_the_disruption_budget_and_is_no_progress(pods: Stat
     before, pods.budget, pods.revision = renewals(), False, "second"
     pods.wait(lambda: pods.refused > 3 or any(pod.deleted for pod in pods.pods.values()))
     assert not any(pod.deleted for pod in pods.pods.values())
-    assert "refused with 429" in pods.conditions[-1]["message"] and renewals() == before
+    assert "refused with 429" in pods.conditions[-1]["message"] and renewals() == before + 1  # It starts the clock.
     pods.budget = True
     await_all_keys(pods)
     assert renewals() >= before + 4
+
+
+def test_a_waiting_pod_is_not_stopped_while_another_terminating_one_is_down(pods: StatefulSet) -> None:
+    down, waiting = pods.pods[2], pods.pods[3]
+    down.node.kill()
+    down.stuck = waiting.stuck = down.deleted = waiting.deleted = True
+    listed = pods.listings
+    pods.wait(lambda: pods.listings > listed + 24 or not waiting.node.is_running())
+    assert waiting.node.is_running()
+    down.stuck = False
+    pods.wait(lambda: not waiting.node.is_running())
+    waiting.stuck = False
+    await_all_keys(pods)
 
 
 def test_a_change_reaches_all_pods_but_only_through_its_own_controller(pods: StatefulSet) -> None:

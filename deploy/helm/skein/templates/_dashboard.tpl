@@ -32,10 +32,11 @@ one release. It may be missing if something other than the PodMonitor scrapes th
 {{- end }}
 {{- $panels = append $panels (dict "id" (add $index 1) "title" $panel.title "type" (default "timeseries" $panel.type) "datasource" $source "gridPos" $place "targets" $targets "fieldConfig" (dict "defaults" $defaults "overrides" list)) }}
 {{- end }}
+{{- /* Grafana replaces the value of a query variable once its series are gone, and would then show another cluster. */}}
 {{- $variables := list
       (dict "name" "source" "type" "datasource" "query" "prometheus" "hide" 0)
-      (dict "name" "namespace" "type" "query" "datasource" $source "refresh" 2 "query" "label_values(skein_info, namespace)" "current" (dict "text" .Release.Namespace "value" .Release.Namespace))
-      (dict "name" "release" "type" "query" "datasource" $source "refresh" 2 "query" "label_values(skein_info{namespace=\"$namespace\"}, app_kubernetes_io_instance)" "current" (dict "text" .Release.Name "value" .Release.Name)) }}
+      (dict "name" "namespace" "type" "textbox" "query" .Release.Namespace "current" (dict "text" .Release.Namespace "value" .Release.Namespace))
+      (dict "name" "release" "type" "textbox" "query" .Release.Name "current" (dict "text" .Release.Name "value" .Release.Name)) }}
 {{- $id := printf "%s/%s" .Release.Namespace .Release.Name }}
 {{- if ne .Chart.Name "skein" }}{{ $id = printf "%s/%s" $id .Chart.Name }}{{ end }}
 {{- dict "title" (printf "Skein: %s" (include "skein.name" .)) "uid" ($id | sha256sum | trunc 16) "tags" (list "skein") "schemaVersion" 39 "refresh" "30s" "time" (dict "from" "now-1h" "to" "now") "templating" (dict "list" $variables) "panels" $panels | toPrettyJson }}
