@@ -62,7 +62,6 @@ void Peers::SetTopology(const Topology& topology) {
       first_probe_ms_ = peer.probe_ms = peer.backoff_ms = 0;
     peer.away = peer.HasBeenAway(now);
     if (peer.reachable && !reachable) peer.lost_ms = now;
-    if (reachable) peer.pinged = node.ping_sent_ms != 0;
     peer.reachable = reachable;
     peer.leaving = node.leaving;
     peer.failing = failing;

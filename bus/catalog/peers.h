@@ -35,7 +35,6 @@ struct Peer {
   bool owner = false;   // the peer owns slots
   bool away = true;     // see HasBeenAway
   int64_t lost_ms = 0;  // when it last became unreachable
-  bool pinged = true;   // A ping was unanswered in the last topology in which it was reachable.
 
   // Its latest CatalogStatus.
   bool heard = false, durable = false;

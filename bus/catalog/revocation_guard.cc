@@ -14,10 +14,8 @@ constexpr int64_t kPauseMs = 1000;
 
 bool IsAbsent(const Peer& peer) { return peer.failing && !peer.reachable; }
 
-// Its link has ended without a timeout, as when its process ends.
-bool HasHungUp(const Peer& peer, int64_t now_ms) {
-  return !peer.reachable && !peer.pinged && now_ms - peer.lost_ms >= kPauseMs;
-}
+// A link that is merely being replaced does not count.
+bool IsDisconnected(const Peer& peer, int64_t now_ms) { return !peer.reachable && now_ms - peer.lost_ms >= kPauseMs; }
 
 }  // namespace
 
@@ -85,7 +83,7 @@ const Peer* RevocationGuard::FindUnconfirmed(Reply* reply, std::set<std::string>
   std::set<std::string> absent;
   for (const auto& [id, peer] : protocol_->peers()) {
     if (!Lacks(id, peer, reply->version)) continue;
-    if (IsAbsent(peer) || (!peer.owner && HasHungUp(peer, ticked_ms_))) {
+    if (IsAbsent(peer) || (!peer.owner && IsDisconnected(peer, ticked_ms_))) {
       absent.insert(id);
       continue;
     }
