@@ -44,6 +44,7 @@ class StatefulSet(contextlib.ExitStack):
         self.refused = self.listings = 0
         self.budget = True  # whether the disruption budget allows an eviction
         self.conditions: list[Object] = []  # that the controller has written to its Deployment
+        self.available_for = 0  # the number of reports until the controller's readiness probe fails
         self.annotations: dict[str, str] = {}  # of the StatefulSet, besides its checksum
         self.secret: dict[str, str] = {}
         self.controller: subprocess.Popen | None = None
@@ -117,7 +118,7 @@ class StatefulSet(contextlib.ExitStack):
         if ordinal not in self.pods:
             self.pods[ordinal] = self._start(ordinal)
         pod = self.pods[ordinal]
-        pod.ready = self._is_ready(pod.node)
+        pod.ready = not pod.stuck and self._is_ready(pod.node)
         if pod.stuck or (not pod.deleted and ordinal < self.size):
             return
         pod.deleted = True
@@ -156,6 +157,8 @@ class StatefulSet(contextlib.ExitStack):
             self.pods[int(name.removeprefix("kv-").removesuffix("/eviction"))].deleted = True
         elif kind == "deployments":
             self.conditions += body["status"]["conditions"]
+            body["status"]["availableReplicas"] = int(self.available_for > 0)
+            self.available_for -= 1
         elif exchange.command == "POST":
             self.events.append(body["message"])
         elif "metadata" in body:

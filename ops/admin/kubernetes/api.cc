@@ -250,7 +250,8 @@ absl::StatusOr<ControllerState> KubernetesApi::ReadController(const std::string&
   return state;
 }
 
-absl::Status KubernetesApi::ReportController(const std::string& deployment, const std::string& pending, bool progress) {
+absl::StatusOr<bool> KubernetesApi::ReportController(const std::string& deployment, const std::string& pending,
+                                                     bool progress) {
   const auto condition = [now = ApiTimeNow(), &pending](std::string_view type, bool holds, std::string_view reason) {
     return Json::Object()
         .Set("type", type)
@@ -264,7 +265,9 @@ absl::Status KubernetesApi::ReportController(const std::string& deployment, cons
   // Kubernetes counts the deadline from the last update of this condition, and kubectl and Argo CD read its verdict.
   if (progress) conditions.Add(condition("Progressing", true, "ReplicaSetUpdated"));
   const Json patch = Json::Object().Set("status", Json::Object().Set("conditions", conditions));
-  return Request("PATCH", DeploymentPath(deployment) + "/status", patch.Text()).status();
+  ASSIGN_OR_RETURN(const JsonValue object,
+                   ParseJson(Request("PATCH", DeploymentPath(deployment) + "/status", patch.Text())));
+  return NumberAt(object, "status.availableReplicas") != 0;
 }
 
 absl::Status KubernetesApi::SetSize(const StatefulSetState& set, int pods) {

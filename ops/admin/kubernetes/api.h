@@ -49,8 +49,8 @@ class KubernetesApi {
   absl::StatusOr<bool> HasRunningPod(const std::string& selector);
   absl::StatusOr<ControllerState> ReadController(const std::string& deployment);
   // Stores what the controller waits for, or "" if it is done, in the status of its Deployment. With `progress`, the
-  // Deployment's progress deadline starts again.
-  absl::Status ReportController(const std::string& deployment, const std::string& pending, bool progress);
+  // Deployment's progress deadline starts again. Returns whether Kubernetes still counts the controller as available.
+  absl::StatusOr<bool> ReportController(const std::string& deployment, const std::string& pending, bool progress);
 
   // These fail if the StatefulSet has been changed, or the pod replaced, since it was read.
   absl::Status SetSize(const StatefulSetState& set, int pods);

@@ -61,9 +61,11 @@ class ReleaseController {
     advanced_ |= !text.empty() && published_ == "";
     if (name.empty() || (published_ == text && !advanced_)) return;
     // The next round repeats a report that has failed.
-    if (!api_.ReportController(name, text, advanced_).ok()) return;
+    const absl::StatusOr<bool> available = api_.ReportController(name, text, advanced_);
+    if (!available.ok()) return;
     published_ = text;
-    advanced_ = false;
+    // Until the readiness probe has failed, Kubernetes marks the Deployment as complete again.
+    advanced_ &= *available && !text.empty();
   }
 
   // The Role does not cover pods that were added by hand.

@@ -70,31 +70,44 @@ absl::StatusOr<std::string> SizeKeeper::Enlarge(const std::vector<StatefulSetSta
   return pending;
 }
 
-// The deletion of a pod cannot be revoked. One that waits for a drain that will not come must therefore be stopped.
+// Kubernetes calls no terminating pod ready, so only the nodes know whether another copy of the keys is current.
+absl::StatusOr<bool> SizeKeeper::MayStop(const std::string& pod) const {
+  ASSIGN_OR_RETURN(const Reply id, live_.Ask(pod, {"CLUSTER", "MYID"}));
+  ASSIGN_OR_RETURN(const Reply verdict, live_.Ask(pod, {"CLUSTER", "CAN-STOP", id.text}));
+  if (verdict.Field("can-stop").integer == 1) return true;
+  // Some releases have too few copies or voters for any stop, even while all their nodes are well.
+  const auto is_by_design = [this](const Reply& reason) {
+    const std::string& code = reason.Field("code").text;
+    return code == "no-copy" ? live_.replicas == 0 : code != "not-serving" && code != "indexing";
+  };
+  return verdict.Field("down").elements.empty() && std::ranges::all_of(verdict.Field("reasons").elements, is_by_design);
+}
+
+// The deletion of a pod cannot be revoked. One that waits for a drain that will not come must therefore be stopped,
+// before the grace periods of all such pods end together.
 void SizeKeeper::StopWaitingPod(const std::vector<StatefulSetState>& sets) {
-  const PodState* next = nullptr;
+  std::vector<const PodState*> waiting;
   bool others_ready = true;
   for (size_t i = 0; i < sets.size(); ++i) {
     for (const PodState& pod : sets[i].pods) {
-      if (pod.terminating) next = &pod;
+      if (pod.terminating) waiting.push_back(&pod);
       others_ready &= pod.terminating || pod.ready;
     }
     if (!sets[i].pods.empty() || wanted_[i].pods == 0) continue;
     for (const auto& [ordinal, pod] : sets[i].surplus) {
-      if (pod.terminating) next = &pod;
+      if (pod.terminating) waiting.push_back(&pod);
     }
   }
-  next_to_stop_.Update(next == nullptr ? "" : next->uid);
-  if (next == nullptr || !others_ready || !next_to_stop_.HasLasted(options_.grace)) return;
-  // Kubernetes calls no terminating pod ready. One whose node has stopped may have the other copy of the same keys.
-  for (const StatefulSetState& set : sets) {
-    const auto is_down = [&](const PodState& pod) {
-      return pod.terminating && &pod != next && !live_.Ask(pod.name, {"PING"}).ok();
-    };
-    if (std::ranges::any_of(set.pods, is_down)) return;
-  }
-  // A node that stops does not reply. If it has not stopped, the next round repeats the command.
-  live_.Ask(next->name, {"SHUTDOWN"}).IgnoreError();
+  std::string uids;
+  for (const PodState* pod : waiting) uids += pod->uid + " ";
+  waiting_pods_.Update(uids);
+  if (!waiting_pods_.HasLasted((others_ready ? 1 : 3) * options_.grace)) return;
+  const auto next = std::find_if(waiting.rbegin(), waiting.rend(),
+                                 [this](const PodState* pod) { return MayStop(pod->name).value_or(false); });
+  if (next == waiting.rend()) return;
+  // A node that stops does not reply. If it has not stopped, a later round repeats the command.
+  live_.Ask((*next)->name, {"SHUTDOWN"}).IgnoreError();
+  waiting_pods_.Update("");
 }
 
 absl::StatusOr<std::string> SizeKeeper::FitCluster(bool has_surplus) {

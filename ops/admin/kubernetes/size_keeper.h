@@ -49,6 +49,7 @@ class SizeKeeper {
   };
 
   absl::StatusOr<std::string> Enlarge(const std::vector<StatefulSetState>& sets, bool is_news);
+  absl::StatusOr<bool> MayStop(const std::string& pod) const;
   void StopWaitingPod(const std::vector<StatefulSetState>& sets);
   absl::StatusOr<std::string> FitCluster(bool has_surplus);
   absl::StatusOr<std::string> Shrink(const std::vector<StatefulSetState>& sets);
@@ -60,7 +61,7 @@ class SizeKeeper {
   Release live_;  // includes the pods that were added by hand
   Resize resize_;
   Observation sizes_;
-  Observation next_to_stop_;
+  Observation waiting_pods_;
   bool fits_ = false;
   bool resizing_ = false;
 };

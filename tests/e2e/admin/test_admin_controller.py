@@ -71,13 +71,15 @@ def test_a_restart_waits_for_the_disruption_budget_and_is_no_progress(pods: Stat
     def renewals() -> int:
         return sum(one["type"] == "Progressing" for one in pods.conditions)
 
-    before, pods.budget, pods.revision = renewals(), False, "second"
-    pods.wait(lambda: pods.refused > 3 or any(pod.deleted for pod in pods.pods.values()))
+    pods.wait(lambda: pods.conditions[-1]["reason"] == "Ready")
+    before, pods.available_for, pods.budget, pods.revision = renewals(), 2, False, "second"
+    pods.wait(lambda: pods.refused > 6 or any(pod.deleted for pod in pods.pods.values()))
     assert not any(pod.deleted for pod in pods.pods.values())
-    assert "refused with 429" in pods.conditions[-1]["message"] and renewals() == before + 1  # It starts the clock.
+    assert "refused with 429" in pods.conditions[-1]["message"]
+    assert renewals() == before + 3  # Only the first one after the probe has failed starts the clock.
     pods.budget = True
     await_all_keys(pods)
-    assert renewals() >= before + 4
+    assert renewals() >= before + 6
 
 
 def test_a_waiting_pod_is_not_stopped_while_another_terminating_one_is_down(pods: StatefulSet) -> None:
@@ -90,6 +92,34 @@ def test_a_waiting_pod_is_not_stopped_while_another_terminating_one_is_down(pods
     down.stuck = False
     pods.wait(lambda: not waiting.node.is_running())
     waiting.stuck = False
+    await_all_keys(pods)
+
+
+def test_a_frozen_terminating_pod_does_not_hold_up_another_shard(pods: StatefulSet) -> None:
+    frozen, waiting = (next(pod for pod in (pods.pods[first], pods.pods[first + 1])
+                            if pod.node.call("ROLE")[0] == b"slave") for first in (2, 0))
+    frozen.node.freeze()
+    frozen.stuck = waiting.stuck = frozen.deleted = waiting.deleted = True
+    pods.wait(lambda: not waiting.node.is_running())
+    frozen.node.kill()
+    frozen.stuck = waiting.stuck = False
+    await_all_keys(pods)
+
+
+def test_a_replica_that_is_behind_stops_before_its_primary(pods: StatefulSet) -> None:
+    replica, primary = pods.pods[2], pods.pods[3]
+    if primary.node.call("ROLE")[0] != b"master":
+        primary.node.call("CLUSTER", "FAILOVER")
+    pods.wait(lambda: replica.node.info("replication").get("master_link_status") == "up")
+    replica.node.call("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+    primary.node.call("CLIENT", "KILL", "TYPE", "replica")
+    pods.wait(lambda: not replica.ready)
+    replica.stuck = primary.stuck = replica.deleted = primary.deleted = True
+    pods.wait(lambda: not (replica.node.is_running() and primary.node.is_running()))
+    assert primary.node.is_running()
+    replica.stuck = False
+    pods.wait(lambda: not primary.node.is_running())
+    primary.stuck = False
     await_all_keys(pods)
 
 
