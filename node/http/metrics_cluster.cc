@@ -29,6 +29,7 @@ constexpr ClusterMetric kClusterRows[] = {
     {"cluster_slots_fail", "redis_cluster_slots_fail", MetricKind::kGauge, "Slots whose owner has failed."},
     {"cluster_known_nodes", "redis_cluster_known_nodes", MetricKind::kGauge, "Nodes of the cluster."},
     {"cluster_size", "redis_cluster_size", MetricKind::kGauge, "Primaries with slots."},
+    {"cluster_my_slots", "skein_cluster_my_slots", MetricKind::kGauge, "Slots that this node owns."},
     {"cluster_lost_shards", "skein_cluster_lost_shards", MetricKind::kGauge,
      "Shards whose nodes have all been replaced by new ones, and whose slots are not served."},
     {"cluster_lost_shards_replaced", "skein_cluster_lost_shards_replaced_total", MetricKind::kCounter,

@@ -43,6 +43,7 @@ SECTIONS = [
             "slots whose owner is healthy, suspected by this node, or marked as failed",
         "cluster_known_nodes": "nodes, including this one and those in a handshake",
         "cluster_size": "primaries that own slots",
+        "cluster_my_slots": "slots that this node owns",
         "cluster_current_epoch": "the highest epoch that this node knows",
         "cluster_my_epoch": "the configuration epoch of this node, or of its primary",
         "cluster_elections_started cluster_votes_given":

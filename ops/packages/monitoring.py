@@ -52,9 +52,7 @@ def alerts(objects: dict[str, Any]) -> str:
 def dashboard(objects: dict[str, Any]) -> str:
     board = for_job(json.loads(objects["ConfigMap"]["data"]["skein.json"]), "$job")
     source, variable, _ = board["templating"]["list"]
-    # A job keeps its `up` series while its nodes are down, so Grafana does not switch to another cluster.
-    variable.update(name="job", type="query", datasource={"type": "prometheus", "uid": "${source}"}, refresh=2,
-                    query="label_values(up, job)", current={"text": "skein", "value": "skein"})
+    variable.update(name="job", query="skein", current={"text": "skein", "value": "skein"})
     board.update(title="Skein", uid="skein", templating={"list": [source, variable]})
     panels = ",\n".join(map(json.dumps, board.pop("panels")))  # one line each
     return '%s, "panels": [\n%s\n]}\n' % (json.dumps(board)[:-1], panels)

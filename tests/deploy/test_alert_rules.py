@@ -91,3 +91,24 @@ def test_the_dashboard_does_not_show_a_dead_cluster_as_healthy(tmp_path: pathlib
     series = {name + NODE: "1x10 stale" for name in ("redis_up", "redis_cluster_state", "redis_cluster_slots_assigned")}
     check(tmp_path, PLAIN / "alerts.yaml", series,
           *((panel["targets"][0]["expr"].replace("$job", "skein"), 12, shown[panel["title"]]) for panel in panels))
+
+
+@pytest.mark.parametrize("second_primary, serves", [("1x20", 1), ("1x10 0x10", 0), ("1x10 stale", 0)])
+def test_the_cluster_serves_only_while_every_shard_does(tmp_path: pathlib.Path, second_primary: str,
+                                                        serves: int) -> None:
+    series = {}
+    for node, role, slots, state in (("first", "master", 8192, "1x20"), ("second", "master", 8192, second_primary),
+                                     ("replica", "slave", 0, "1x20"), ("witness", "master", 0, "1x20")):
+        labels = 'job="skein",instance="%s"' % node
+        series["skein_cluster_my_slots{%s}" % labels] = "%dx20" % slots
+        series["redis_cluster_state{%s}" % labels] = state
+        series["redis_cluster_size{%s}" % labels] = "2x20"
+        series['redis_instance_info{%s,role="%s"}' % (labels, role)] = "1x20"
+    panel = json.loads((PLAIN / "dashboard.json").read_text())["panels"][0]
+    check(tmp_path, PLAIN / "alerts.yaml", series, (panel["targets"][0]["expr"].replace("$job", "skein"), 15, serves))
+
+
+def test_grafana_cannot_choose_another_job() -> None:
+    """It gives a query variable its first option if the saved value is no longer among them."""
+    _, job = json.loads((PLAIN / "dashboard.json").read_text())["templating"]["list"]
+    assert (job["name"], job["type"], job["query"]) == ("job", "textbox", "skein")

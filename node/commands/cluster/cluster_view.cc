@@ -292,6 +292,7 @@ std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool 
       topology.ok && serves ? "ok" : "fail", topology.slots_assigned, topology.slots_ok, topology.slots_pfail,
       topology.slots_fail, topology.nodes.size(), topology.size, topology.current_epoch,
       ConfigEpoch(topology, topology.me()));
+  text += fmt::format("cluster_my_slots:{}\r\n", topology.me().slot_count);
   text += fmt::format("cluster_id:{}\r\n", topology.cluster_id);
   text += fmt::format("cluster_restored:{}\r\n", topology.cluster_restored ? "yes" : "no");
   text += fmt::format("cluster_fail_reason:{}\r\n", FailReason(topology, serves));

@@ -75,6 +75,7 @@ TEST(ClusterInfo, L37_EachCountOfTheBusStandsUnderItsName) {
       {"cluster_elections_started", "22"},
       {"cluster_elections_won", "23"},
       {"cluster_votes_given", "24"},
+      {"cluster_my_slots", "0"},
       {"cluster_lost_shards", "0"},
       {"cluster_lost_shards_replaced", "25"},
       {"cluster_bus_closes", "end-of-stream=12,bad-checksum=13"},

@@ -4,7 +4,7 @@
   type: stat
   unit: bool_yes_no
   colors: [[1, green]]
-  queries: [["max(redis_cluster_state{SERIES}) or vector(0)", ""]]
+  queries: [['(count(redis_cluster_state{SERIES} == 1 and on (pod) redis_instance_info{SERIES,role="master"} unless on (pod) skein_cluster_my_slots{SERIES} == 0) >= bool max(redis_cluster_size{SERIES})) or vector(0)', ""]]
 - title: Nodes that answer
   type: stat
   unit: none
