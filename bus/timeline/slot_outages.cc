@@ -19,6 +19,18 @@ constexpr uint16_t kMinority = kSlots;
 
 bool IsAlive(const TopologyNode& node) { return node.myself ? !node.fail : node.reachable(); }
 
+const ShardConfiguration* ConfigurationOf(const Topology& topology, const TopologyNode& node) {
+  const auto found = std::ranges::find(topology.quorum.groups, node.shard_id(), &ShardConfiguration::shard_id);
+  return found == topology.quorum.groups.end() ? nullptr : &*found;
+}
+
+// A primary that returns without one of its in-sync copies serves only under a new configuration.
+bool AwaitsCopy(const Topology& topology, const TopologyNode& owner, std::optional<uint64_t> number_at_loss) {
+  const ShardConfiguration* const now = ConfigurationOf(topology, owner);
+  const auto lost = [&](NodeIndex node) { return node != kNobody && !IsAlive(topology.nodes[node]); };
+  return now != nullptr && now->number == number_at_loss && std::ranges::any_of(now->members, lost);
+}
+
 Draft OutageDraft(uint16_t first_slot, const TopologyNode& owner, bool begins, const std::string& text, int64_t ms) {
   Entry entry = MakeEntry(Section::kOutages, "state", Named(owner), text);
   entry.set_warning(begins);
@@ -100,7 +112,8 @@ void SlotOutages::OnTopology(const Topology& topology, int64_t now_ms, int64_t u
   for (auto it = shards_.begin(); !minority && it != shards_.end() && it->first != kMinority;) {
     auto& [slot, shard] = *it;
     const TopologyNode* const owner = topology.owner[slot] == kNobody ? nullptr : &topology.nodes[topology.owner[slot]];
-    if (owner != nullptr && IsAlive(*owner)) {
+    if (owner != nullptr && IsAlive(*owner) &&
+        (shard.lost.empty() || !AwaitsCopy(topology, *owner, shard.configuration))) {
       if (!shard.lost.empty()) out->push_back(EndOfOutage(slot, *owner, shard.lost, now_ms));
       shard = {};
     }
@@ -130,6 +143,7 @@ void SlotOutages::OnTopology(const Topology& topology, int64_t now_ms, int64_t u
     // While another copy answers, only this node's link may be at fault, or a failover may be under way.
     if (minority || (!owner.fail && answering->contains(owner.shard_id()))) continue;
     shard.lost = owner.slots;
+    if (const auto* const configuration = ConfigurationOf(topology, owner)) shard.configuration = configuration->number;
     const std::string text =
         fmt::format("No node serves {}, as seen by {}: their primary {} {}.", SlotList(owner.slots),
                     Named(topology.me()).name(), Named(owner).name(), owner.fail ? "has failed" : "is unreachable");

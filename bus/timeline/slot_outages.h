@@ -26,8 +26,9 @@ class SlotOutages {
 
  private:
   struct Shard {
-    std::vector<SlotRange> lost;      // empty while the slots are served
-    std::optional<int64_t> since_ms;  // when its primary was lost
+    std::vector<SlotRange> lost;            // empty while the slots are served
+    std::optional<int64_t> since_ms;        // when its primary was lost
+    std::optional<uint64_t> configuration;  // its number when the outage began
   };
 
   // By their first slot, which outlasts a failover. A shard is missing until its primary has been reachable once.

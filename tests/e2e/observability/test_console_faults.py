@@ -1,4 +1,4 @@
-"""What the console and its timeline say while nodes freeze, die or are cut off. The node timeout never passes."""
+"""What the console and its timeline say while nodes freeze, die or are cut off."""
 
 import json
 import pathlib
@@ -23,10 +23,10 @@ HEALTHY = ["The cluster is healthy"]
 
 
 class Watched:
-    """Three shards in the default mode, and the console of a node outside the first."""
+    """Three shards in the default mode, and the console of a node outside the first. By default, no timeout passes."""
 
-    def __init__(self, make_node: Make, chromium: Any) -> None:
-        pods = Pods(make_node, write_commit="default", cluster_node_timeout=120_000, storage_shards=1)
+    def __init__(self, make_node: Make, chromium: Any, node_timeout: int = 120_000) -> None:
+        pods = Pods(make_node, write_commit="default", cluster_node_timeout=node_timeout, storage_shards=1)
         self.nodes, self.shard = pods.nodes, pods.shard()
         self.observer = next(node for node in self.nodes if node not in self.shard)
         self.page = Page(chromium, self.observer)
@@ -78,6 +78,17 @@ def test_the_outage_of_a_shard_has_its_start_its_end_and_its_slots(watched: Watc
         node.launch()
     end = watched.event("again. The outage lasted")
     assert restarted < end["unix_ms"] / 1000 and end["duration_ms"] == end["unix_ms"] - start["unix_ms"]
+
+
+def test_an_outage_lasts_while_the_restarted_primary_waits_for_its_replica(make_node: Make, chromium: Any) -> None:
+    watched = Watched(make_node, chromium, node_timeout=8000)
+    for node in watched.shard:
+        node.freeze()
+    for node in watched.shard:
+        node.kill()
+    watched.shard[0].launch()
+    end = watched.event("again. The outage lasted")
+    assert watched.event("%s was marked as failed" % name(watched.shard[1]))["unix_ms"] - 2000 < end["unix_ms"]
 
 
 def test_a_survivor_names_the_five_dead_nodes_and_all_slots(watched: Watched) -> None:
