@@ -19,7 +19,7 @@ std::optional<search::KeyType> DocumentTypeOf(const storage::Entry& entry) {
 void Backfill::Add(const search::RegisteredIndex& index, LiveIndex& live) {
   progress_->total = shard_->KeyCount(db_) + 1;
   const size_t complete_fields = live.BeginBackfill(shard_->index(), progress_);
-  targets_[index.id] = {index.definition, rebuilds_ ? 0 : live.counted_bytes(), complete_fields};
+  targets_[index.id] = {rebuilds_ ? 0 : live.counted_bytes(), complete_fields};
 }
 
 bool Backfill::TakesOverChange(uint64_t id) {
@@ -38,7 +38,7 @@ Backfill::Result Backfill::Step(const IndexSet& indexes, const Room& room) {
   if (!progress_->paused) pause_ = {room.limit, headroom, room.evicts};
   const bool has_no_more = room.limit != 0 && room.limit == pause_.limit && room.evicts == pause_.evicts &&
                            headroom <= pause_.headroom + static_cast<int64_t>(room.limit / 32);
-  if (progress_->paused && repeats_ && has_no_more) return Result::kPaused;
+  if (progress_->paused && repeats_ && has_no_more && !pause_.lacks_address_space) return Result::kPaused;
   Result result = Visit(kKeysPerStep, indexes, room);
   if (result == Result::kPaused) result = Visit(1, indexes, room);
   if (result != Result::kAwaitsWorkers) progress_->paused = result == Result::kPaused;
@@ -102,16 +102,18 @@ Backfill::Result Backfill::Visit(size_t keys, const IndexSet& indexes, const Roo
     return growth <= room.free_bytes || (has_spare && MayExceedFreeMemory(growth, indexes, room));
   };
   if (!fits(pending_bytes + new_bytes)) {
+    pause_.lacks_address_space = !HasAddressSpaceToIndex(new_bytes, room.index_bytes, room.reusable_bytes);
     const bool awaits_eviction = room.evicts && room.spare_bytes() == 0;
     return awaits_eviction || fits(new_bytes) ? Result::kAwaitsWorkers : Result::kPaused;
   }
 
-  for (auto& [id, changes] : captures) indexes.live().at(id)->Push(targets_.at(id).definition, changes);
+  const auto definition_of = [&](uint64_t id) { return indexes.registry().by_id().at(id).definition; };
+  for (auto& [id, changes] : captures) indexes.live().at(id)->Push(definition_of(id), changes);
   cursor_ = next;
   // Keys come and go meanwhile, so only the end of the scan makes the progress complete.
   progress_->total = std::max(progress_->scanned += scanned, shard_->KeyCount(db_)) + 1;
   if (cursor_ != 0 || std::exchange(repeats_, false)) return Result::kProgress;
-  for (const auto& [id, target] : targets_) indexes.live().at(id)->EndBackfill(shard_->index(), target.definition);
+  for (const auto& [id, target] : targets_) indexes.live().at(id)->EndBackfill(shard_->index(), definition_of(id));
   return Result::kDone;
 }
 

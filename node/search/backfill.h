@@ -62,7 +62,6 @@ class Backfill {
   bool MayExceedFreeMemory(uint64_t growth, const IndexSet& indexes, const Room& room) const;
 
   struct Target {
-    DefinitionPtr definition;
     uint64_t initial_bytes;
     size_t complete_fields;  // A document that has none of the later fields is already indexed correctly.
   };
@@ -72,6 +71,7 @@ class Backfill {
     uint64_t limit = 0;
     int64_t headroom = 0;  // what maxmemory leaves for these indexes in total
     bool evicts = false;
+    bool lacks_address_space = false;
   };
 
   const storage::Shard* shard_;

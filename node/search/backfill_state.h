@@ -48,6 +48,7 @@ class BackfillState {
   }
   void set_deferred(uint32_t shard, bool deferred) { shards_[shard].deferred = deferred; }
   bool any_deferred() const { return std::ranges::any_of(shards_, &Shard::deferred); }
+  bool postponed() const { return postponed_; }
   void set_postponed(bool postponed) { postponed_ = postponed; }
 
   // Whether the shard should be scanned now.

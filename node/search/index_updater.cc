@@ -20,27 +20,29 @@ void IndexUpdater::Adopt(const IndexSetPtr& indexes) {
   const auto& now = indexes_->registry().by_id();
   bool filter_fits = true;
   now.ForEachDifference(before->registry().by_id(), [&](uint64_t id) {
-    ReviewBackfill(id, /*redefined=*/true);
-    if (!now.contains(id)) {
+    const auto *const earlier = before->registry().by_id().Find(id), *const current = now.Find(id);
+    ReviewBackfill(id, earlier == nullptr || current == nullptr ||
+                           !search::HaveSameFields(*earlier->definition, *current->definition));
+    if (current == nullptr) {
       deferred_.erase(id);
       ++stale_in_filter_;
       return;
     }
-    for (const std::string& prefix : now.at(id).definition->prefixes) filter_fits &= filter_.Add(prefix);
+    for (const std::string& prefix : current->definition->prefixes) filter_fits &= filter_.Add(prefix);
   });
   if (incomplete_.exchange(false)) {
-    for (const auto& [id, index] : now.List()) ReviewBackfill(id, /*redefined=*/false);
+    for (const auto& [id, index] : now.List()) ReviewBackfill(id, /*has_new_fields=*/false);
   }
   if (!filter_fits || 8 * stale_in_filter_ > now.size()) RebuildFilter();
   if (now.empty()) touched_.clear();
   shard_.ObserveKeys(now.empty() ? nullptr : this, database());
 }
 
-void IndexUpdater::ReviewBackfill(uint64_t id, bool redefined) {
+void IndexUpdater::ReviewBackfill(uint64_t id, bool has_new_fields) {
   const LiveIndexPtr* const live = indexes_->live().Find(id);
   if (live == nullptr || !(*live)->WantsBackfill(shard_.index())) {
     for (Backfill& backfill : backfills_) backfill.Remove(id);
-  } else if (redefined || (*live)->NeedsBackfill(shard_.index())) {
+  } else if (has_new_fields || (*live)->NeedsBackfill(shard_.index())) {
     BeginBackfill(indexes_->registry().by_id().at(id));
   }
 }

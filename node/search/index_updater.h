@@ -91,7 +91,7 @@ class IndexUpdater final : private storage::KeyObserver {
   // Whether a record that has already captured so many bytes may capture more.
   bool MayCapture(size_t bytes, const LiveIndex& index) const;
   Backfill::Result PushDeferred(const Backfill::Room& room);
-  void ReviewBackfill(uint64_t id, bool redefined);
+  void ReviewBackfill(uint64_t id, bool has_new_fields);
   void RebuildFilter();
   void BeginBackfill(const search::RegisteredIndex& index);
 

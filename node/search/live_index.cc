@@ -35,7 +35,7 @@ LiveIndex::LiveIndex(const Environment* environment, const DefinitionPtr& defini
 void LiveIndex::Push(const DefinitionPtr& definition, std::span<IndexChange> changes,
                      std::span<const BeforeImage> images) {
   const storage::MutexLock lock(&mutex_);
-  if (closed_) return;
+  if (closed_ || backfill_.postponed()) return;
   queue_.Push(definition, changes);
   for (const BeforeImage& image : images) images_.Add(queue_.last_pushed(), image);
   Settle();
@@ -53,10 +53,10 @@ uint64_t LiveIndex::counted_bytes() const {
 
 void LiveIndex::Redefine(const DefinitionPtr& definition) {
   const storage::MutexLock lock(&mutex_);
+  if (!search::HaveSameFields(*definition, *definition_)) backfill_.RequireFields(definition->fields.size());
   IndexChange change = definition_ = definition;
   queue_.Push(nullptr, {&change, 1});
   last_outdated_ = jobs_.last_ticket();
-  backfill_.RequireFields(definition->fields.size());
   jobs_.RestartAll();
   Settle();
 }
@@ -134,7 +134,7 @@ size_t LiveIndex::BeginBackfill(uint32_t shard, std::shared_ptr<const BackfillPr
 
 void LiveIndex::EndBackfill(uint32_t shard, const DefinitionPtr& definition) {
   const storage::MutexLock lock(&mutex_);
-  if (definition != definition_) return;
+  if (!search::HaveSameFields(*definition, *definition_)) return;
   backfill_.End(shard);
   restore_.last_batch = queue_.last_pushed();
   if (!backfill_.Summary().running) jobs_.RestartWaiters();

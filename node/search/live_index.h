@@ -57,7 +57,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   void Redefine(const DefinitionPtr& definition);  // with a compatible one
   void EraseShard(uint32_t shard, std::shared_ptr<const search::SlotMask> slots);
   void Invalidate();  // The index has missed changes.
-  // Frees the content for the sake of other indexes. No backfill is wanted until Resume.
+  // Frees the content for the sake of other indexes. It takes no changes and wants no backfill until Resume.
   void Postpone();
   void Close();
   // A record has changed more documents than may be queued at once, so the shard will push them bit by bit. Until it
@@ -69,7 +69,7 @@ class LiveIndex : public std::enable_shared_from_this<LiveIndex> {
   void Resume();
   // Returns how many of the schema's first fields the index already has for this shard.
   size_t BeginBackfill(uint32_t shard, std::shared_ptr<const BackfillProgress> progress);
-  // It has no effect unless the scan has used the current definition.
+  // It has no effect unless the scan has used the current fields.
   void EndBackfill(uint32_t shard, const DefinitionPtr& definition);
   // Unless the system refuses memory, a backfill begins only under the lock of a storage shard.
   BackfillSummary backfill() const;

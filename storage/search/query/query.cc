@@ -53,7 +53,6 @@ class QueryParser {
     if (!query_.root) query_.root = std::make_unique<QueryNode>(Kind::kNothing);
     if (options_.in_keys) query_.in_keys.emplace(options_.in_keys->begin(), options_.in_keys->end());
     query_.dialect = in_.dialect();
-    query_.language = options_.language.value_or(definition_.language);
     return std::move(query_);
   }
 
@@ -150,6 +149,7 @@ class QueryParser {
     in_.CountClause();
     std::vector<Node> operand;
     operand.push_back(Nested(in_dialect_1, in_dialect_2));
+    if (kind == Kind::kOptional && !operand.back()) operand.back() = std::make_unique<QueryNode>(Kind::kNothing);
     return Combine(kind, std::move(operand));
   }
 
@@ -211,7 +211,7 @@ class QueryParser {
     // Punctuation means nothing in a query. However, a user's input that has no words must not match everything.
     if (pieces.empty() && pattern.kind == TermPattern::Kind::kExact && !is_parameter) return nullptr;
     std::vector<Node> readings;
-    readings.push_back(Words(pattern, pieces, /*with_synonyms=*/true));
+    readings.push_back(WordsWithSynonyms(pattern, pieces));
     // A document may have escaped the punctuation, and so have all of this as one word.
     pattern.text = NormalizeWord(is_parameter ? pattern.text : UnescapeQueryText(pattern.text), definition_.spelling());
     if (pieces.empty() || (std::ranges::any_of(pattern.text, IsWordSeparator) && pattern.text != pieces.front().text))
@@ -238,11 +238,9 @@ class QueryParser {
   }
 
   // All the pieces must occur, and those that do not stand apart in sequence. An asterisk applies to the
-  // piece next to it.
-  Node Words(const TermPattern& whole, const std::vector<Piece>& pieces, bool with_synonyms) {
+  // piece next to it. `follows` says that the caller requires some earlier words.
+  Node Words(const TermPattern& whole, std::span<const Piece> pieces, bool follows = false) {
     using enum TermPattern::Kind;
-    if (with_synonyms && whole.kind == kExact && !options_.verbatim && !definition_.synonyms.empty())
-      return WordsOrSynonyms(pieces);
     std::vector<Node> all, adjacent;
     const Piece* previous = nullptr;  // the last one that is no stop word
     for (const Piece& piece : pieces) {
@@ -250,11 +248,12 @@ class QueryParser {
       const bool open_start = &piece == &pieces.front() && (whole.kind == kSuffix || whole.kind == kInfix);
       const bool open_end = &piece == &pieces.back() && (whole.kind == kPrefix || whole.kind == kInfix);
       const TermPattern::Kind kind = whole.kind == kFuzzy ? kFuzzy : AffixPatternKind(open_start, open_end);
+      if ((kind == kFuzzy || kind == kSuffix) && pieces.size() > 1 && IsStopWord(piece.accented)) continue;
       Node node = Text({piece.is_ordinary ? kind : kExact, piece.text, whole.edits});
       if (node->patterns.front().kind == kExact) {
         if (IsStopWord(piece.accented)) continue;
         if ((fields_ & stemmed_).any()) node->stems = StemsOf(piece);
-      } else if (kind == kPrefix && previous != nullptr && MayBecomeStopWord(piece)) {
+      } else if (kind == kPrefix && (follows || previous != nullptr) && MayBecomeStopWord(piece)) {
         std::vector<Node> operand;
         operand.push_back(std::move(node));
         all.push_back(Combine(Kind::kOptional, std::move(operand)));
@@ -288,31 +287,45 @@ class QueryParser {
     return key;
   }
 
-  // Each run of adjacent pieces may be replaced with a synonym.
-  Node WordsOrSynonyms(const std::vector<Piece>& pieces) {
-    if (groups_of_terms_.empty()) {
+  const std::multimap<std::string, std::string>& GroupsOfTerms() {
+    SynonymLookup& lookup = *definition_.synonym_lookup;
+    absl::call_once(lookup.filled, [&] {
       for (const auto& [group, terms] : definition_.synonyms) {
-        for (const std::string& term : terms) groups_of_terms_.emplace(SynonymKey(Split(term)), &terms);
+        for (const std::string& term : terms) lookup.groups.emplace(SynonymKey(Split(term)), group);
+      }
+    });
+    return lookup.groups;
+  }
+
+  Node RunOrSynonyms(std::span<const Piece> run) {
+    const std::string written = SynonymKey(run);
+    std::vector<Node> readings;
+    readings.push_back(Words({}, run));
+    if (readings.back() == nullptr) return nullptr;  // A stop word has no synonyms.
+    std::set<std::string_view> seen;
+    for (auto [group, last] = GroupsOfTerms().equal_range(written); group != last; ++group) {
+      for (const std::string& term : definition_.synonyms.at(group->second)) {
+        if (!seen.insert(term).second) continue;
+        std::vector<Piece> phrase = Split(term);
+        if (SynonymKey(phrase) == written) continue;
+        for (Piece& piece : phrase) piece.stands_apart = false;
+        readings.push_back(Words({}, phrase));
       }
     }
+    return Combine(Kind::kOr, std::move(readings));
+  }
+
+  // Each run of adjacent pieces may be replaced with a synonym, unless it ends with a prefix.
+  Node WordsWithSynonyms(const TermPattern& whole, std::span<const Piece> pieces) {
+    const bool is_prefix = whole.kind == TermPattern::Kind::kPrefix;
+    if ((whole.kind != TermPattern::Kind::kExact && !is_prefix) || options_.verbatim || definition_.synonyms.empty())
+      return Words(whole, pieces);
     std::vector<Node> all;
     for (auto begin = pieces.begin(), end = begin; begin != pieces.end() && in_.status().ok(); begin = end) {
       end = std::find_if(begin + 1, pieces.end(), [](const Piece& piece) { return piece.stands_apart; });
-      const std::string written = SynonymKey({begin, end});
-      std::vector<Node> readings;
-      readings.push_back(Words({}, {begin, end}, /*with_synonyms=*/false));
-      if (readings.back() == nullptr) continue;  // A stop word has no synonyms.
-      std::set<std::string_view> seen;
-      for (auto [group, last] = groups_of_terms_.equal_range(written); group != last; ++group) {
-        for (const std::string& term : *group->second) {
-          if (!seen.insert(term).second) continue;
-          std::vector<Piece> phrase = Split(term);
-          if (SynonymKey(phrase) == written) continue;
-          for (Piece& piece : phrase) piece.stands_apart = false;
-          readings.push_back(Words({}, phrase, /*with_synonyms=*/false));
-        }
-      }
-      all.push_back(Combine(Kind::kOr, std::move(readings)));
+      Node node = is_prefix && end == pieces.end() ? Words(whole, {begin, end}, /*follows=*/!all.empty())
+                                                   : RunOrSynonyms({begin, end});
+      if (node) all.push_back(std::move(node));
     }
     return Combine(Kind::kAnd, std::move(all));
   }
@@ -365,7 +378,6 @@ class QueryParser {
   FieldMask allowed_, stemmed_, with_empty_;
   FieldMask fields_;  // the fields to which the next word applies
   size_t depth_ = 0;
-  std::multimap<std::string, const std::vector<std::string>*> groups_of_terms_;  // filled when it is first needed
 };
 
 size_t FieldsNeededBy(const QueryNode& node) {

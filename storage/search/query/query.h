@@ -94,7 +94,6 @@ struct Query {
   std::vector<std::string> distance_names;
   std::optional<std::vector<std::string>> in_keys;
   int dialect = 2;
-  Language language = Language::kEnglish;  // of the stems
 };
 
 // The message of an error is the complete reply to the client. The query remains valid after FT.ALTER.

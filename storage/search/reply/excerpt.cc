@@ -117,14 +117,13 @@ bool IsExcerpted(const Definition& definition, const SearchRequest& request, Fie
          (AppliesTo(request.highlight, field) || AppliesTo(request.summarize, field));
 }
 
-std::string ExcerptOf(std::string_view text, const Definition& definition, const SearchRequest& request, FieldId field,
-                      QueryBudget& budget, QueryMemory& memory) {
+std::string ExcerptOf(std::string_view text, Language language, const Definition& definition,
+                      const SearchRequest& request, FieldId field, QueryBudget& budget, QueryMemory& memory) {
   std::vector<TextWord> words;
   QueryMemory word_memory(budget);
   ForEachWord(text, definition.spelling(), [&](const Word& word) {
     if (!word_memory.Add(2 * (sizeof(TextWord) + word.text.size())) || !budget.Spend(1)) return;
-    Stems stems =
-        definition.fields[field].no_stem ? Stems() : Stems::Of(word.text, word.accented, request.query.language);
+    Stems stems = definition.fields[field].no_stem ? Stems() : Stems::Of(word.text, word.accented, language);
     words.push_back({std::string(word.text), std::move(stems), word.begin, word.end,
                      definition.stop_words.Contains(word.accented, definition.accents),
                      word.kind == Word::Kind::kCharacter});

@@ -13,10 +13,10 @@ namespace skein::storage::search::reply {
 // Whether either option of the request applies to the field.
 bool IsExcerpted(const Definition& definition, const SearchRequest& request, FieldId field);
 
-// Returns the value of a TEXT field as the request wants it. The result is charged to `memory`, which belongs to
-// `budget`.
-std::string ExcerptOf(std::string_view text, const Definition& definition, const SearchRequest& request, FieldId field,
-                      QueryBudget& budget, QueryMemory& memory);
+// Returns the value of a TEXT field as the request wants it. `language` is that of the document. The result is charged
+// to `memory`, which belongs to `budget`.
+std::string ExcerptOf(std::string_view text, Language language, const Definition& definition,
+                      const SearchRequest& request, FieldId field, QueryBudget& budget, QueryMemory& memory);
 
 }  // namespace skein::storage::search::reply
 

@@ -55,20 +55,28 @@ absl::StatusOr<SearchReply> SearchReply::For(const Definition& definition, const
     const auto id = static_cast<FieldId>(index);
     if (IsExcerpted(definition, request, id)) reply.excerpted_.emplace(definition.fields[id].identifier, id);
   }
+  if (const std::optional<Field>& field = definition.language_field) {
+    reply.language_position_ = reply.content_.fields.size();
+    reply.content_.fields.push_back({field->identifier, field->path});
+  }
   return reply;
 }
 
 void SearchReply::Excerpt(const Definition& definition, const SearchRequest& request, aggregate::Content& content,
                           QueryBudget& budget, QueryMemory& memory) const {
+  const Language language =
+      language_position_ ? FindLanguage(content.values[*language_position_].ToText()).value_or(definition.language)
+                         : definition.language;
   for (size_t i = 0; i < content.values.size(); ++i) {
     aggregate::Value& value = content.values[i];
     const auto field = excerpted_.find(content_.fields[i].identifier);
     if (field != excerpted_.end() && value.kind() == aggregate::Value::Kind::kString)
-      value = aggregate::Value::String(ExcerptOf(value.string(), definition, request, field->second, budget, memory));
+      value = aggregate::Value::String(
+          ExcerptOf(value.string(), language, definition, request, field->second, budget, memory));
   }
   for (auto& [name, text] : content.whole) {
     if (const auto field = excerpted_.find(name); field != excerpted_.end())
-      text = ExcerptOf(text, definition, request, field->second, budget, memory);
+      text = ExcerptOf(text, language, definition, request, field->second, budget, memory);
   }
 }
 

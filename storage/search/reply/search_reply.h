@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -54,6 +55,7 @@ class SearchReply {
   std::vector<Attribute> attributes_;
   aggregate::ContentRequest content_;
   std::map<std::string, FieldId, std::less<>> excerpted_;  // by identifier
+  std::optional<size_t> language_position_;                // of LANGUAGE_FIELD in Content::values
 };
 
 }  // namespace skein::storage::search::reply

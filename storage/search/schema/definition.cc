@@ -107,6 +107,10 @@ size_t CountCommonFields(const Definition& a, const Definition& b) {
   return std::ranges::mismatch(a.fields, b.fields, same).in1 - a.fields.begin();
 }
 
+bool HaveSameFields(const Definition& a, const Definition& b) {
+  return &a == &b || (a.fields.size() == b.fields.size() && CountCommonFields(a, b) == a.fields.size());
+}
+
 bool AreCompatible(const Definition& a, const Definition& b) {
   const size_t fields = std::min(a.fields.size(), b.fields.size());
   Definition first = WithFirstFields(a, fields), second = WithFirstFields(b, fields);

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/base/call_once.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "storage/search/text/language.h"
@@ -71,6 +72,12 @@ struct Field {
   VectorSpec vector;
 };
 
+// The groups of synonyms that contain each term. The first query that needs them fills them in.
+struct SynonymLookup {
+  absl::once_flag filled;
+  std::multimap<std::string, std::string> groups;
+};
+
 struct Definition {
   std::optional<FieldId> FindField(std::string_view field_name) const;
   // Visits the fields of the schema, and then LANGUAGE_FIELD and SCORE_FIELD, until `visit` returns false.
@@ -90,6 +97,7 @@ struct Definition {
   // The values of a document that replace `language` and `score`. Only the identifier and the path are set.
   std::optional<Field> language_field, score_field;
   std::map<std::string, std::vector<std::string>, std::less<>> synonyms;  // by group; the terms are in lower case
+  std::shared_ptr<SynonymLookup> synonym_lookup = std::make_shared<SynonymLookup>();  // shared while those are the same
   std::vector<Field> fields;
 };
 
@@ -110,6 +118,7 @@ std::vector<std::string> CanonicalArguments(const Definition& definition);
 Definition WithFirstFields(Definition definition, size_t fields);
 // Returns how many fields at the start of two schemas are the same.
 size_t CountCommonFields(const Definition& a, const Definition& b);
+bool HaveSameFields(const Definition& a, const Definition& b);
 
 // Whether an index can change from one definition to the other without being built anew: they differ only in their
 // synonyms, and in that one has further fields.

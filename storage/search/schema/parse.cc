@@ -145,6 +145,7 @@ class DefinitionParser {
 
   bool AddSynonyms(const std::string& group, std::span<const std::string_view> terms) {
     if (terms.empty() || std::ranges::count(terms, "") != 0) return Fail({"A synonym is missing or empty"});
+    definition_.synonym_lookup = std::make_shared<SynonymLookup>();
     std::vector<std::string>& all = definition_.synonyms[group];
     if (!WithinLimit(terms.size(), kMaxSynonyms, "A group of synonyms", "terms")) return false;
     for (const std::string_view term : terms) all.push_back(FoldCase(term, definition_.spelling()));

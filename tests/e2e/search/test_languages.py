@@ -95,3 +95,26 @@ def test_an_empty_language_is_that_of_the_index(make_node: Factory) -> None:
     node = index_texts(make_node, "LANGUAGE_FIELD language", "tents")
     node.call("HSET", 0, "language", "")
     assert find(node, "tent") == [0]
+
+
+@pytest.mark.parametrize("fields", ["RETURN 1 t", ""])
+def test_highlighting_stems_a_document_in_its_own_language(make_node: Factory, fields: str) -> None:
+    node = index_texts(make_node, "LANGUAGE_FIELD l", "les chevaux", "two chevals")
+    node.call("HSET", 0, "l", "french")
+    reply = run(node, "FT.SEARCH i cheval HIGHLIGHT " + fields)
+    texts = [dict(zip(content[::2], content[1::2]))[b"t"] for content in reply[2::2]]
+    assert sorted(texts) == [b"les <b>chevaux</b>", b"two <b>chevals</b>"]
+    assert not fields or all(len(content) == 2 for content in reply[2::2])
+
+
+def test_the_words_before_a_prefix_find_their_synonyms(make_node: Factory) -> None:
+    node = index_texts(make_node, "", "tv stand for corners", "radio stand")
+    run(node, "FT.SYNUPDATE i group tv television")
+    assert [find(node, text, "$q*") for text in ("television sta", "television stand fo", "the fo")] == [[0], [0], []]
+    run(node, "FT.SYNUPDATE i group radio")
+    assert find(node, "television sta", "$q*") == [0, 1]
+
+
+@pytest.mark.parametrize("query, value", [("%$q%", "sel a tent"), ("*$q*", "a ten"), ("~$q", "the")])
+def test_no_query_requires_a_stop_word(make_node: Factory, query: str, value: str) -> None:
+    assert find(index_texts(make_node, "", "We sell a tent!"), value, query) == [0]

@@ -166,6 +166,49 @@ def test_a_paused_index_does_not_grow_with_writes_and_misses_none(make_node: Fac
     await_that(lambda: run(replica, "FT.SEARCH i new LIMIT 0 0") == [10000])
 
 
+def test_an_index_that_is_rebuilt_last_does_not_grow_with_writes(make_node: Factory) -> None:
+    primary, replica = standalone(make_node), standalone(make_node, maxmemory="6mb", search_timeout=0)
+    write(primary, searches.wordy_writes(10000, 20))
+    for name in "ij":
+        run(primary, "FT.CREATE %s SCHEMA text TEXT NOSTEM" % name)
+    replicas.follow(replica, primary)
+    await_paused(replica, 2)
+    await_that(lambda: any(int(searches.info(replica, name, "NOWAIT")["num_docs"]) == 0 for name in "ij"))
+    write(primary, [("HSET", "d:%d" % n, "text", "new " + " ".join("v%dx%d" % (n, i) for i in range(20)))
+                    for n in range(10000)])
+    await_that(lambda: replica.call("HGET", "d:9999", "text").startswith(b"new"))
+    await_that(lambda: replica.info("search")["search_indexing_backlog"] == "0")
+    assert counted(replica) < 9 << 20
+    replica.call("CONFIG", "SET", "maxmemory", 0)
+    await_that(lambda: all(run(replica, "FT.SEARCH %s new LIMIT 0 0" % name) == [10000] for name in "ij"))
+
+
+def test_new_synonyms_do_not_restart_a_backfill(make_node: Factory) -> None:
+    node = standalone(make_node, maxmemory_policy="allkeys-lru")
+    backfills.pause(node, "i")
+    for number in range(30):
+        run(node, "FT.SYNUPDATE i group%d word%d w1x1" % (number, number))
+        assert float(node.info("search")["search_backfill_progress"]) > 0
+        await_paused(node)
+    assert node.call("DBSIZE") == backfills.DOCUMENTS
+    node.call("CONFIG", "SET", "maxmemory", 0)
+    backfills.await_complete(node, "i")
+    assert keys(node, "i", "word29") == [b"i:1"]
+
+
+@pytest.mark.slow
+@pytest.mark.unsanitized
+def test_a_backfill_goes_on_when_the_address_limit_is_raised(make_node: Factory) -> None:
+    node = standalone(make_node, maxmemory="1gb", search_workers=1, client_loops=1)
+    write(node, searches.wordy_writes(20000, 30))
+    run(node, "FT.CREATE starts-workers PREFIX 1 other: SCHEMA text TEXT")
+    with limited(node, 90 << 20, resource.RLIMIT_AS):
+        await_that(lambda: run(node, "FT.CREATE i SCHEMA text TEXT NOSTEM"))
+        await_paused(node)
+        node.call("EXPIRE", "d:1", 10000)
+    await_that(lambda: run(node, "FT.SEARCH i * LIMIT 0 0") == [20000])
+
+
 def test_no_key_is_evicted_when_a_table_of_a_hopeless_index_doubles(make_node: Factory) -> None:
     """The amounts of free memory span a factor of two, so some of them end just where the table of terms doubles."""
     node = standalone(make_node, maxmemory_policy="allkeys-lru")
