@@ -1,8 +1,10 @@
 #include "ops/admin/kubernetes/size_keeper.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -30,7 +32,7 @@ absl::StatusOr<std::string> SizeKeeper::Advance(const std::vector<StatefulSetSta
   std::erase_if(ips, [](const auto& entry) { return entry.second.empty(); });
   const bool changed = sizes_.Update(sizes);
   fits_ = fits_ && !changed && !has_surplus;
-  StopWaitingPod(sets);
+  StopWaitingPods(sets);
   ASSIGN_OR_RETURN(std::string pending, Enlarge(sets, changed));
   if (!pending.empty() || fits_) return pending;
   return too_large ? Shrink(sets) : FitCluster(has_surplus);
@@ -71,43 +73,51 @@ absl::StatusOr<std::string> SizeKeeper::Enlarge(const std::vector<StatefulSetSta
 }
 
 // Kubernetes calls no terminating pod ready, so only the nodes know whether another copy of the keys is current.
-absl::StatusOr<bool> SizeKeeper::MayStop(const std::string& pod) const {
+// Returns the ID of the pod's node if it may stop, and otherwise "".
+absl::StatusOr<std::string> SizeKeeper::AskToStop(const std::string& pod) const {
   ASSIGN_OR_RETURN(const Reply id, live_.Ask(pod, {"CLUSTER", "MYID"}));
-  ASSIGN_OR_RETURN(const Reply verdict, live_.Ask(pod, {"CLUSTER", "CAN-STOP", id.text}));
-  if (verdict.Field("can-stop").integer == 1) return true;
+  Words question = {"CLUSTER", "CAN-STOP", id.text};
+  for (const auto& [uid, stopping] : terminating_) {
+    if (!stopping.empty() && stopping != id.text) question.push_back(stopping);
+  }
+  ASSIGN_OR_RETURN(const Reply verdict, live_.Ask(pod, question));
+  if (verdict.Field("can-stop").integer == 1) return id.text;
   // Some releases have too few copies or voters for any stop, even while all their nodes are well.
   const auto is_by_design = [this](const Reply& reason) {
     const std::string& code = reason.Field("code").text;
     return code == "no-copy" ? live_.replicas == 0 : code != "not-serving" && code != "indexing";
   };
-  return verdict.Field("down").elements.empty() && std::ranges::all_of(verdict.Field("reasons").elements, is_by_design);
+  const bool is_alone = verdict.Field("nodes").elements.size() == 1 && verdict.Field("down").elements.empty();
+  return is_alone && std::ranges::all_of(verdict.Field("reasons").elements, is_by_design) ? id.text : "";
 }
 
-// The deletion of a pod cannot be revoked. One that waits for a drain that will not come must therefore be stopped,
-// before the grace periods of all such pods end together.
-void SizeKeeper::StopWaitingPod(const std::vector<StatefulSetState>& sets) {
+// The deletion of a pod cannot be revoked. Those that wait for a drain that will not come must therefore be stopped,
+// before all their grace periods end together.
+void SizeKeeper::StopWaitingPods(const std::vector<StatefulSetState>& sets) {
   std::vector<const PodState*> waiting;
-  bool others_ready = true;
+  std::map<std::string, std::string> terminating;
+  const auto note = [&](const PodState& pod, bool waits) {
+    if (!pod.terminating) return;
+    if (!terminating_.contains(pod.uid)) last_deletion_.Update(pod.uid);
+    terminating[pod.uid] = terminating_[pod.uid];
+    if (waits) waiting.push_back(&pod);
+  };
   for (size_t i = 0; i < sets.size(); ++i) {
-    for (const PodState& pod : sets[i].pods) {
-      if (pod.terminating) waiting.push_back(&pod);
-      others_ready &= pod.terminating || pod.ready;
-    }
-    if (!sets[i].pods.empty() || wanted_[i].pods == 0) continue;
-    for (const auto& [ordinal, pod] : sets[i].surplus) {
-      if (pod.terminating) waiting.push_back(&pod);
-    }
+    for (const PodState& pod : sets[i].pods) note(pod, /*waits=*/true);
+    for (const auto& [ordinal, pod] : sets[i].surplus) note(pod, sets[i].pods.empty() && wanted_[i].pods != 0);
   }
-  std::string uids;
-  for (const PodState* pod : waiting) uids += pod->uid + " ";
-  waiting_pods_.Update(uids);
-  if (!waiting_pods_.HasLasted((others_ready ? 1 : 3) * options_.grace)) return;
-  const auto next = std::find_if(waiting.rbegin(), waiting.rend(),
-                                 [this](const PodState* pod) { return MayStop(pod->name).value_or(false); });
-  if (next == waiting.rend()) return;
-  // A node that stops does not reply. If it has not stopped, a later round repeats the command.
-  live_.Ask((*next)->name, {"SHUTDOWN"}).IgnoreError();
-  waiting_pods_.Update("");
+  terminating_ = std::move(terminating);
+  // A pod that is only restarting stops by itself, whatever the others do.
+  if (!last_deletion_.HasLasted(options_.grace)) return;
+  std::vector<std::string> stopped;
+  for (auto pod = waiting.rbegin(); pod != waiting.rend(); ++pod) {
+    std::string id = AskToStop((*pod)->name).value_or("");
+    if (id.empty()) continue;
+    terminating_[(*pod)->uid] = std::move(id);
+    // A node that stops does not reply. If it has not stopped, the next round repeats the command.
+    live_.Ask(stopped.emplace_back((*pod)->name), {"SHUTDOWN"}).IgnoreError();
+  }
+  if (!stopped.empty()) JobLog(output_).Say(fmt::format("Stopping {}.", fmt::join(stopped, ", ")));
 }
 
 absl::StatusOr<std::string> SizeKeeper::FitCluster(bool has_surplus) {

@@ -3,6 +3,7 @@
 #define SKEIN_OPS_ADMIN_KUBERNETES_SIZE_KEEPER_H_
 
 #include <chrono>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -49,8 +50,8 @@ class SizeKeeper {
   };
 
   absl::StatusOr<std::string> Enlarge(const std::vector<StatefulSetState>& sets, bool is_news);
-  absl::StatusOr<bool> MayStop(const std::string& pod) const;
-  void StopWaitingPod(const std::vector<StatefulSetState>& sets);
+  absl::StatusOr<std::string> AskToStop(const std::string& pod) const;
+  void StopWaitingPods(const std::vector<StatefulSetState>& sets);
   absl::StatusOr<std::string> FitCluster(bool has_surplus);
   absl::StatusOr<std::string> Shrink(const std::vector<StatefulSetState>& sets);
 
@@ -61,7 +62,9 @@ class SizeKeeper {
   Release live_;  // includes the pods that were added by hand
   Resize resize_;
   Observation sizes_;
-  Observation waiting_pods_;
+  Observation last_deletion_;
+  // By the UID of each terminating pod, the ID of its node if that has been told to stop.
+  std::map<std::string, std::string> terminating_;
   bool fits_ = false;
   bool resizing_ = false;
 };

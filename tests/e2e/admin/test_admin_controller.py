@@ -123,6 +123,24 @@ def test_a_replica_that_is_behind_stops_before_its_primary(pods: StatefulSet) ->
     await_all_keys(pods)
 
 
+def test_waiting_pods_of_different_shards_stop_together(pods: StatefulSet) -> None:
+    pods.apply(3)
+    await_all_keys(pods)
+    pods.wait(lambda: all(pod.node.cluster_info()["cluster_quorum_voters"] == "5" for pod in pods.pods.values()))
+    assert pods.controller
+    pods.controller.kill()
+    waiting = [pods.pods[1], pods.pods[3]]
+    for pod in waiting:
+        pod.stuck = pod.deleted = True
+    pods.apply(3)
+    pods.wait(lambda: not any(pod.node.is_running() for pod in waiting))
+    pods.wait(lambda: "Stopping" in (pods.folder / "log").read_text())
+    assert "Stopping kv-3, kv-1." in (pods.folder / "log").read_text()
+    for pod in waiting:
+        pod.stuck = False
+    await_all_keys(pods)
+
+
 def test_a_change_reaches_all_pods_but_only_through_its_own_controller(pods: StatefulSet) -> None:
     own, pods.checksum = pods.checksum, "other"
     pods.revision = "second"
