@@ -44,8 +44,8 @@ void Conditions::OnTopology(const Topology& topology, int64_t now_ms, int64_t un
     Note(AbsenceOf(listed.first), {std::move(entry), {}, /*begins=*/true}, now_ms);
     return true;
   });
-  WatchCluster(topology, now_ms);
   WatchSlots(topology, now_ms, unix_ms);
+  WatchCluster(topology, now_ms);
 }
 
 Entry::Node Conditions::Member::Describe() const {
@@ -76,6 +76,7 @@ void Conditions::WatchMember(const TopologyNode& node, Member* member, int64_t n
 
 void Conditions::WatchCluster(const Topology& topology, int64_t now_ms) {
   if (cluster_ == Health::kUnknown && !topology.ok) return;  // this node is starting
+  if (cluster_ == Health::kDown && slots_.awaits_copy()) return;
   const Health health = topology.ok ? Health::kUp : Health::kDown;
   if (std::exchange(cluster_, health) == health) return;
   const Entry::Node me = Named(topology.me());

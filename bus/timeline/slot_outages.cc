@@ -24,11 +24,15 @@ const ShardConfiguration* ConfigurationOf(const Topology& topology, const Topolo
   return found == topology.quorum.groups.end() ? nullptr : &*found;
 }
 
+bool LacksCopy(const Topology& topology, const ShardConfiguration* configuration) {
+  const auto lost = [&](NodeIndex node) { return node != kNobody && !IsAlive(topology.nodes[node]); };
+  return configuration != nullptr && std::ranges::any_of(configuration->members, lost);
+}
+
 // A primary that returns without one of its in-sync copies serves only under a new configuration.
 bool AwaitsCopy(const Topology& topology, const TopologyNode& owner, std::optional<uint64_t> number_at_loss) {
   const ShardConfiguration* const now = ConfigurationOf(topology, owner);
-  const auto lost = [&](NodeIndex node) { return node != kNobody && !IsAlive(topology.nodes[node]); };
-  return now != nullptr && now->number == number_at_loss && std::ranges::any_of(now->members, lost);
+  return LacksCopy(topology, now) && now->number == number_at_loss;
 }
 
 Draft OutageDraft(uint16_t first_slot, const TopologyNode& owner, bool begins, const std::string& text, int64_t ms) {
@@ -108,12 +112,15 @@ void SlotOutages::OnTopology(const Topology& topology, int64_t now_ms, int64_t u
     if (watched == shards_.end() || !watched->second.lost.empty()) out->push_back(EndOfMinority(topology, now_ms));
     shards_[kMinority] = {};
   }
+  awaits_copy_ = false;
   // A primary that returns to a minority does not serve yet.
   for (auto it = shards_.begin(); !minority && it != shards_.end() && it->first != kMinority;) {
     auto& [slot, shard] = *it;
     const TopologyNode* const owner = topology.owner[slot] == kNobody ? nullptr : &topology.nodes[topology.owner[slot]];
-    if (owner != nullptr && IsAlive(*owner) &&
-        (shard.lost.empty() || !AwaitsCopy(topology, *owner, shard.configuration))) {
+    const bool is_back = owner != nullptr && IsAlive(*owner);
+    if (is_back && !shard.lost.empty() && AwaitsCopy(topology, *owner, shard.configuration)) {
+      awaits_copy_ = true;
+    } else if (is_back) {
       if (!shard.lost.empty()) out->push_back(EndOfOutage(slot, *owner, shard.lost, now_ms));
       shard = {};
     }
@@ -126,8 +133,9 @@ void SlotOutages::OnTopology(const Topology& topology, int64_t now_ms, int64_t u
     const uint16_t slot = owner.slots.front().first;
     if (IsAlive(owner)) {
       // The nodes that saw an outage begin may all have restarted since.
-      if (!minority && shards_.try_emplace(slot).second && !owner.myself)
-        out->push_back(EndOfOutage(slot, owner, owner.slots, now_ms));
+      if (minority || shards_.contains(slot) || LacksCopy(topology, ConfigurationOf(topology, owner))) continue;
+      shards_.try_emplace(slot);
+      if (!owner.myself) out->push_back(EndOfOutage(slot, owner, owner.slots, now_ms));
       continue;
     }
     const auto watched = shards_.find(slot);

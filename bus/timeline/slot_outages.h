@@ -23,6 +23,8 @@ class SlotOutages {
   // Appends each beginning and end that this topology shows, as an entry with a condition. A beginning is dated to the
   // loss of the primary. `unix_ms` is this node's own clock.
   void OnTopology(const Topology& topology, int64_t now_ms, int64_t unix_ms, std::vector<Draft>* out);
+  // Whether an outage goes on although its primary is back.
+  bool awaits_copy() const { return awaits_copy_; }
 
  private:
   struct Shard {
@@ -31,9 +33,10 @@ class SlotOutages {
     std::optional<uint64_t> configuration;  // its number when the outage began
   };
 
-  // By their first slot, which outlasts a failover. A shard is missing until its primary has been reachable once.
-  // The key kSlots stands for all shards, while this node is in a minority.
+  // By their first slot, which outlasts a failover. A shard is missing until its in-sync copies have all been
+  // reachable. The key kSlots stands for all shards, while this node is in a minority.
   std::map<uint16_t, Shard> shards_;
+  bool awaits_copy_ = false;
 };
 
 }  // namespace skein::bus::timeline

@@ -146,6 +146,27 @@ TEST(Timeline, AShardsOutageHasItsStartItsEndAndItsSlots) {
   EXPECT_THAT(entries[2]->text(), ::testing::EndsWith("restarted."));
 }
 
+TEST(Timeline, NothingIsUpAgainWhileThePrimaryWaitsForItsCopy) {
+  TestCluster cluster(5);
+  const auto change = [&](const std::function<void(Topology&)>& edit) {
+    for (int i = 0; i < 3; ++i) cluster.Change(i, edit);
+    cluster.Run(5000);
+  };
+  const auto ends = [&] {
+    return std::ranges::count_if(cluster.Texts(1, {.kinds = {"state"}}),
+                                 [](const std::string& text) { return text.find("again") != std::string::npos; });
+  };
+  change([](Topology& t) {
+    GiveEachNodeSlots(t);
+    t.quorum.groups = {{.shard_id = t.nodes[3].shard_id(), .number = 1, .primary = 3, .members = {3, 4}, .voters = {}}};
+  });
+  change([](Topology& t) { t.ok = t.nodes[3].link_up = t.nodes[4].link_up = false; });
+  change([](Topology& t) { t.ok = t.nodes[3].link_up = true; });
+  EXPECT_EQ(ends(), 0);
+  change([](Topology& t) { t.quorum.groups[0].number = 2; });
+  EXPECT_EQ(ends(), 2);
+}
+
 TEST(Timeline, ASurvivorNamesTheOthersBeforeTheNodeTimeout) {
   TestCluster cluster(3);
   cluster.Change(0, GiveEachNodeSlots);
