@@ -212,6 +212,7 @@ class QueryParser {
     if (pieces.empty() && pattern.kind == TermPattern::Kind::kExact && !is_parameter) return nullptr;
     std::vector<Node> readings;
     readings.push_back(WordsWithSynonyms(pattern, pieces));
+    if (pattern.kind == TermPattern::Kind::kPrefix) AddLongerPrefixes(pattern, pieces, &readings);
     // A document may have escaped the punctuation, and so have all of this as one word.
     pattern.text = NormalizeWord(is_parameter ? pattern.text : UnescapeQueryText(pattern.text), definition_.spelling());
     if (pieces.empty() || (std::ranges::any_of(pattern.text, IsWordSeparator) && pattern.text != pieces.front().text))
@@ -222,6 +223,7 @@ class QueryParser {
   struct Piece {
     std::string text, accented;
     bool is_ordinary, stands_apart;
+    bool continues;  // Only a dictionary has separated it from the previous piece.
   };
 
   std::vector<Piece> Split(std::string_view text) {
@@ -231,10 +233,23 @@ class QueryParser {
       if (word.kind == Word::Kind::kGap || pieces.size() > kMaxQueryClauses) return;
       const bool is_ordinary = word.kind == Word::Kind::kOrdinary;
       const bool apart = is_ordinary ? HasWhiteSpace(text.substr(end, word.begin - end)) : word.begin > end;
-      pieces.push_back({std::string(word.text), std::string(word.accented), is_ordinary, apart});
+      const bool continues = is_ordinary && word.begin == end && !pieces.empty() && pieces.back().is_ordinary;
+      pieces.push_back({std::string(word.text), std::string(word.accented), is_ordinary, apart, continues});
       end = word.end;
     });
     return pieces;
+  }
+
+  // A dictionary cuts an unfinished word into pieces, so the prefix may begin at any of the last few.
+  void AddLongerPrefixes(const TermPattern& whole, std::vector<Piece> pieces, std::vector<Node>* readings) {
+    constexpr int kMostJoined = 8;
+    for (int joined = 0; joined < kMostJoined && !pieces.empty() && pieces.back().continues; ++joined) {
+      const Piece last = std::move(pieces.back());
+      pieces.pop_back();
+      pieces.back().text += last.text;
+      pieces.back().accented += last.accented;
+      readings->push_back(WordsWithSynonyms(whole, pieces));
+    }
   }
 
   // All the pieces must occur, and those that do not stand apart in sequence. An asterisk applies to the

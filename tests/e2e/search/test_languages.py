@@ -118,3 +118,9 @@ def test_the_words_before_a_prefix_find_their_synonyms(make_node: Factory) -> No
 @pytest.mark.parametrize("query, value", [("%$q%", "sel a tent"), ("*$q*", "a ten"), ("~$q", "the")])
 def test_no_query_requires_a_stop_word(make_node: Factory, query: str, value: str) -> None:
     assert find(index_texts(make_node, "", "We sell a tent!"), value, query) == [0]
+
+
+@pytest.mark.parametrize("text", ["โปรแกรม", "ข้อมูล", "สามารถ", "เปิดโปรแกรม"])
+def test_every_beginning_of_a_thai_text_finds_it(make_node: Factory, text: str) -> None:
+    node = index_texts(make_node, "", text, "ภาษา")
+    assert [find(node, text[:end], "$q*") for end in range(2, len(text) + 1)] == [[0]] * (len(text) - 1)
