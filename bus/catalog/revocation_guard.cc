@@ -9,7 +9,7 @@
 namespace skein::bus::catalog {
 namespace {
 
-// The least time without a tick that counts as a pause.
+// The least time without a tick that counts as a pause, unless the node timeout is about as short.
 constexpr int64_t kPauseMs = 1000;
 
 bool IsAbsent(const Peer& peer) { return peer.failing && !peer.reachable; }
@@ -62,7 +62,7 @@ void RevocationGuard::Tick(bool serving, int64_t node_timeout_ms) {
     returning_ = resuming_ = true;
     returned_ms_ = now;
   }
-  absence_ms_ = std::max(kPauseMs, node_timeout_ms / 2);
+  absence_ms_ = std::max(std::clamp(node_timeout_ms * 3 / 4, 3 * Protocol::kTickMs, kPauseMs), node_timeout_ms / 2);
   std::erase_if(uncompared_, [this](const std::string& id) {
     const auto found = protocol_->peers().find(id);
     if (found == protocol_->peers().end()) return true;

@@ -140,6 +140,12 @@ TEST_F(RevocationGuardTest, APausedNodeIsCurrentOnlyWithTheChangeThatItHasMissed
   EXPECT_TRUE(cluster_.at(0).host.entries.contains("user"));
 }
 
+TEST_F(RevocationGuardTest, APauseIsNoticedBeforeAShortNodeTimeout) {
+  guard_.Tick(/*serving=*/true, /*node_timeout_ms=*/500);
+  EXPECT_LT(guard_.awake_until_ms(), cluster_.now + 500);
+  EXPECT_GT(guard_.awake_until_ms(), cluster_.now + 2 * Protocol::kTickMs);
+}
+
 TEST_F(RevocationGuardTest, ANodeThatWasCutOffNeedsAnAnswerFromEveryMajority) {
   serving_ = false;
   cluster_.drops = [](int from, int to) { return to == 0 && from != 1; };

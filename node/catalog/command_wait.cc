@@ -50,9 +50,10 @@ bool MayPublish(const CommandSpec& spec) {
 
 }  // namespace
 
-bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv) {
+bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv, bool monitored) {
   CatalogService& catalog = *node.catalog();
-  if (MayPublish(spec) && ReadMonoMs() >= catalog.awake_until_ms()) return true;
+  const bool is_shown = monitored && (spec.flags & kFlagAdmin) == 0;
+  if ((is_shown || MayPublish(spec)) && ReadMonoMs() >= catalog.awake_until_ms()) return true;
   if (!catalog.IsSettling()) [[likely]]
     return false;
   const ConfigPtr config = node.config();

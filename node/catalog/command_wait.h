@@ -12,8 +12,9 @@
 namespace skein::node {
 
 // Whether this command is to be tried again later, because it would now fail, make a change that the cluster's
-// state then replaces, or publish to a login that has been revoked. Its arity must have been checked.
-bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv);
+// state then replaces, or publish to a login that has been revoked. Its arity must have been checked. `monitored` says
+// that some client has sent MONITOR.
+bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv, bool monitored);
 
 // Whether no revocation can have been acknowledged without this node. Otherwise writes wait.
 bool KnowsCurrentUsers(Node& node, int64_t now_ms);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <random>
+#include <set>
 #include <vector>
 
 #include "glog/logging.h"
@@ -87,7 +88,12 @@ absl::Status CatalogRunner::Open(uint64_t noted_round) {
   provisional_ = baseline_->Proposal(loaded_.state.entries);
   applier_->RestoreUsers(EntriesAtStart());
   report_.current_until_ms = 0;
+  // Replication may start before the guard does.
+  std::set<std::string> voters;
+  for (const auto& [id, token] : loaded_.state.voters) voters.insert(id);
+  parts_.withheld->Set(std::move(voters));
   Describe(loaded_.state);
+  publish_(report_);
   return absl::OkStatus();
 }
 
@@ -200,7 +206,8 @@ void CatalogRunner::Submit(CatalogRequest request) {
   const auto revokes = std::make_shared<bool>(false);
   const auto done = [this, reply, revokes, of_client = request.client_id != 0,
                      submitted_ms = NowMs()](const absl::Status& status) {
-    status.ok() && of_client&&* revokes ? guard_->AwaitMembers(submitted_ms, reply) : reply(status);
+    if (!status.ok() || !*revokes || !of_client) return reply(status);
+    guard_->AwaitMembers(submitted_ms, reply);
   };
   const auto edit = [edit = std::move(request.edit), revokes](const CatalogEntries& entries, bool repeated) {
     absl::StatusOr<CatalogEntries> changes = edit(entries, repeated);

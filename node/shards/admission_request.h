@@ -63,7 +63,7 @@ struct State {
   LoopStats& stats() const { return executor.loop_->stats(); }
   const storage::Saver* saver() const { return executor.saver_; }
   bool AwaitsSharedState(const ShardWork& work) const {
-    return executor.shared_state_.awaited_by(*executor.node_, *work.spec, work.argv);
+    return executor.shared_state_.awaited_by(*executor.node_, *work.spec, work.argv, executor.meter_->has_monitors());
   }
   bool KnowsUsers() const { return executor.KnowsUsers(); }
   bool shares_locks() const { return executor.shared_.active(); }

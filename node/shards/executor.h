@@ -36,7 +36,7 @@ class Executor {
  public:
   // What only node/catalog can tell. See node/catalog/command_wait.h.
   struct SharedStateTests {
-    bool (*awaited_by)(Node& node, const CommandSpec& spec, Args argv);
+    bool (*awaited_by)(Node& node, const CommandSpec& spec, Args argv, bool monitored);
     bool (*knows_users)(Node& node, int64_t now_ms);
   };
 

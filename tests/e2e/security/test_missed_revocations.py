@@ -159,6 +159,24 @@ def test_a_resumed_node_publishes_nothing_to_a_deleted_user(make_node: MakeNode,
         assert deleted.at_end()
 
 
+def test_a_resumed_node_shows_no_new_command_to_a_deleted_user(make_node: MakeNode) -> None:
+    primary, replica, _ = nodes = form(make_node, "P00", write_commit="in-sync")
+    for _ in range(3):
+        allow(nodes, "old")
+        with replica.client() as deleted, replica.client() as reader:
+            reader.call("PING")
+            deleted.call("AUTH", "app", "old")
+            deleted.call("MONITOR")
+            replica.freeze()
+            primary.call("ACL", "DELUSER", "app")
+            reader.send("ECHO", "later")
+            thaw(replica)
+            assert reader.reply() == b"later"
+            with pytest.raises(ConnectionError):
+                while True:
+                    assert b"later" not in deleted.reply()
+
+
 def test_a_forgotten_replica_gets_no_new_data(make_node: MakeNode) -> None:
     primary, other, replica = form(make_node, "PP0", write_commit="memory")
     for node in primary, other:

@@ -106,6 +106,23 @@ def revoke_while_node_is_down(stage: Stage) -> str:
 
 
 @step(OPERATOR)
+def revoke_while_node_is_paused(stage: Stage) -> str:
+    """Deletes a user while its subscriber's node is paused; a later message must not reach it."""
+    guest, (node, other) = add_user(stage), stage.random.sample(stage.cluster.members, 2)
+    await_true(lambda: _accepts(node, guest), stage.cluster.patience, "a running node refuses the new user")
+    with node.connect(net.PORT, stage.cluster.patience, guest) as subscriber:
+        subscriber.call("SUBSCRIBE", "revoked")
+        with stage.frozen(node):
+            await_true(lambda: other.call("ACL", "DELUSER", guest[0]) is not None, stage.cluster.patience,
+                       "the user cannot be deleted")
+            other.call("PUBLISH", "revoked", "later")
+        stage.revoke(guest, "the password of a deleted user")
+        with contextlib.suppress(ConnectionError):
+            stage.report("revoked login reads", "%s sent it %r" % (node, subscriber.reply()))
+    return "%s deleted while %s was paused" % (guest[0], node)
+
+
+@step(OPERATOR)
 def disable_user(stage: Stage) -> str:
     """Sets a user that is logged in on every port to off."""
     guest = add_user(stage)
