@@ -177,6 +177,25 @@ def test_a_resumed_node_shows_no_new_command_to_a_deleted_user(make_node: MakeNo
                     assert b"later" not in deleted.reply()
 
 
+def test_a_restarted_node_lets_no_deleted_user_monitor(make_node: MakeNode) -> None:
+    primary, replica, other = nodes = form(make_node, "P00", write_commit="memory")
+    allow(nodes, "old")
+    replica.terminate()
+    primary.call("ACL", "DELUSER", "app")
+    for node in primary, other:
+        node.freeze()
+    replica.start()
+    with replica.client() as deleted:
+        deleted.call("AUTH", "app", "old")
+        deleted.send("MONITOR")
+        assert replica.call("ECHO", "later") == b"later"
+        for node in primary, other:
+            thaw(node)
+        assert deleted.at_end()
+    with replica.client() as valid:
+        assert valid.call("MONITOR") == b"OK"
+
+
 def test_a_forgotten_replica_gets_no_new_data(make_node: MakeNode) -> None:
     primary, other, replica = form(make_node, "PP0", write_commit="memory")
     for node in primary, other:
