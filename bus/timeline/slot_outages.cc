@@ -117,10 +117,10 @@ void SlotOutages::OnTopology(const Topology& topology, int64_t now_ms, int64_t u
   for (auto it = shards_.begin(); !minority && it != shards_.end() && it->first != kMinority;) {
     auto& [slot, shard] = *it;
     const TopologyNode* const owner = topology.owner[slot] == kNobody ? nullptr : &topology.nodes[topology.owner[slot]];
-    const bool is_back = owner != nullptr && IsAlive(*owner);
-    if (is_back && !shard.lost.empty() && AwaitsCopy(topology, *owner, shard.configuration)) {
+    // The cluster's state is ok as soon as the primary no longer counts as failed, which may precede its link.
+    if (owner != nullptr && !owner->fail && !shard.lost.empty() && AwaitsCopy(topology, *owner, shard.configuration)) {
       awaits_copy_ = true;
-    } else if (is_back) {
+    } else if (owner != nullptr && IsAlive(*owner)) {
       if (!shard.lost.empty()) out->push_back(EndOfOutage(slot, *owner, shard.lost, now_ms));
       shard = {};
     }

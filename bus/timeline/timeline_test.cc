@@ -161,7 +161,8 @@ TEST(Timeline, NothingIsUpAgainWhileThePrimaryWaitsForItsCopy) {
     t.quorum.groups = {{.shard_id = t.nodes[3].shard_id(), .number = 1, .primary = 3, .members = {3, 4}, .voters = {}}};
   });
   change([](Topology& t) { t.ok = t.nodes[3].link_up = t.nodes[4].link_up = false; });
-  change([](Topology& t) { t.ok = t.nodes[3].link_up = true; });
+  change([](Topology& t) { t.ok = true; });
+  change([](Topology& t) { t.nodes[3].link_up = true; });
   EXPECT_EQ(ends(), 0);
   change([](Topology& t) { t.quorum.groups[0].number = 2; });
   EXPECT_EQ(ends(), 2);
