@@ -44,7 +44,7 @@ def test_skein_passes_a_round(tmp_path: pathlib.Path) -> None:
 
 
 @pytest.mark.parametrize("steps", ["stalled-connection cut-off-primary", "restart-in-batches tls-restart",
-                                   "start-stranger disable-user grow",
+                                   "start-stranger disable-user grow", "revoke-while-node-is-paused",
                                    "cut-off-given-node rotate-then-fail-over start-older-source",
                                    "closed-port-then-primary hung-syncs-then-primary long-command-then-primary"])
 def test_a_shard_with_a_healthy_copy_serves(tmp_path: pathlib.Path, steps: str) -> None:
