@@ -134,7 +134,7 @@ void RevocationGuard::TendReturn(bool serving, std::set<std::string>* awaited) {
   for (const auto& [id, peer] : protocol_->peers()) {
     if (IsAbsent(peer) || peer.forgot_us || !state.voters.contains(id)) continue;
     ++present;
-    behind |= peer.reachable && peer.version > state.version;
+    behind |= peer.version > state.version;  // Its status may arrive before this node's own link is up.
     if (returned_ms_ < 0 ? peer.heard : peer.answered_ms >= returned_ms_) {
       ++answered;
     } else if (returned_ms_ >= 0) {

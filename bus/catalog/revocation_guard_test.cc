@@ -140,6 +140,21 @@ TEST_F(RevocationGuardTest, APausedNodeIsCurrentOnlyWithTheChangeThatItHasMissed
   EXPECT_TRUE(cluster_.at(0).host.entries.contains("user"));
 }
 
+TEST_F(RevocationGuardTest, AStartedNodeIsNotCurrentWhileAVoterWithoutALinkIsAhead) {
+  cluster_.drops = [](int from, int to) { return from == 0 || to == 0; };
+  Revoke(1);
+  Run(3000);
+  Topology topology = TopologyOf({Id(0), Id(1), Id(2), Id(3), Id(4)});
+  for (int n = 1; n < 5; ++n) topology.nodes[n].link_up = false;
+  cluster_.at(0).protocol->SetTopology(topology);
+  cluster_.drops = [](int from, int) { return from == 0; };
+  Run(30'000);
+  ASSERT_GT(cluster_.at(0).protocol->peers().at(Id(1)).version, cluster_.at(0).protocol->saved().state.version);
+  RevocationGuard started(&*cluster_.at(0).protocol, &cluster_.at(0).host);
+  started.Tick(/*serving=*/true, kNodeTimeoutMs);
+  EXPECT_EQ(started.current_until_ms(), 0);
+}
+
 TEST_F(RevocationGuardTest, APauseIsNoticedBeforeAShortNodeTimeout) {
   guard_.Tick(/*serving=*/true, /*node_timeout_ms=*/500);
   EXPECT_LT(guard_.awake_until_ms(), cluster_.now + 500);

@@ -184,6 +184,7 @@ def test_a_restarted_node_lets_no_deleted_user_monitor(make_node: MakeNode) -> N
     primary.call("ACL", "DELUSER", "app")
     for node in primary, other:
         node.freeze()
+    replica.directives["cluster_node_timeout"] = 60000  # It must not conclude that it is cut off.
     replica.start()
     with replica.client() as deleted:
         deleted.call("AUTH", "app", "old")
