@@ -48,18 +48,15 @@ bool MayPublish(const CommandSpec& spec) {
   return (spec.flags & kFlagPubsub) != 0 || RunsScript(spec) || std::string_view(spec.name) == "exec";
 }
 
-// Whether the node has not compared the users of its file with those of the cluster since it started.
-bool IsUninformed(const CatalogService& catalog) { return !catalog.MayForward() && catalog.current_until_ms() == 0; }
-
 }  // namespace
 
 bool AwaitsSharedState(Node& node, const CommandSpec& spec, Args argv, bool monitored) {
   CatalogService& catalog = *node.catalog();
   const bool is_shown = monitored && argv.size() > 1 && (spec.flags & kFlagAdmin) == 0;
   if ((is_shown || MayPublish(spec)) && ReadMonoMs() >= catalog.awake_until_ms()) return true;
-  if (IsUninformed(catalog) && std::string_view(spec.name) == "monitor") return true;
   if (!catalog.IsSettling()) [[likely]]
     return false;
+  if (std::string_view(spec.name) == "monitor") return catalog.current_until_ms() == 0;
   const ConfigPtr config = node.config();
   if ((spec.flags & kFlagAsksOwners) != 0) return Sharded(*config);
   const CatalogReport report = catalog.report();

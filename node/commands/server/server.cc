@@ -9,6 +9,7 @@
 
 #include "node/api/loop.h"
 #include "node/api/node.h"
+#include "node/catalog/catalog_service.h"
 #include "node/commands/families.h"
 #include "node/commands/help.h"
 #include "node/commands/module_list.h"
@@ -51,6 +52,10 @@ void Lolwut(Call& call) {
 
 void Monitor(Call& call) {
   if (call.session->state().monitor) return;  // as in Redis, without a reply
+  // The users of a node that has just started may include revoked ones.
+  const CatalogService* const catalog = call.node->catalog();
+  if (catalog != nullptr && !catalog->MayForward() && catalog->current_until_ms() == 0)
+    return call.reply->Error(kAwaitsSharedUsers);
   call.loop->SetMonitor(*call.session, true);
   call.reply->Ok();
 }

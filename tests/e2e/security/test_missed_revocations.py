@@ -188,8 +188,7 @@ def test_a_restarted_node_lets_no_deleted_user_monitor(make_node: MakeNode) -> N
     replica.start()
     with replica.client() as deleted:
         deleted.call("AUTH", "app", "old")
-        deleted.send("MONITOR")
-        assert replica.call("ECHO", "later") == b"later"
+        assert str(deleted.pipeline([["MONITOR"]])[0]).startswith("LOADING")
         for node in primary, other:
             thaw(node)
         assert deleted.at_end()
