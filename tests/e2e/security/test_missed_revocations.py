@@ -193,7 +193,7 @@ def test_a_restarted_node_lets_no_deleted_user_monitor(make_node: MakeNode) -> N
             thaw(node)
         assert deleted.at_end()
     with replica.client() as valid:
-        assert valid.call("MONITOR") == b"OK"
+        await_that(lambda: valid.pipeline([["MONITOR"]]) == [b"OK"])
 
 
 def test_a_forgotten_replica_gets_no_new_data(make_node: MakeNode) -> None:
