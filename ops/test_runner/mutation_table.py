@@ -237,7 +237,7 @@ _QUERIES = {
         "executor.EndUnit(work), LogPoints()", workload="queries"),
     "survives_alter": Mutation(
         "query rule 5: a job outlives", _LIVE_INDEX, "jobs_.RestartAll()", "void()",
-        after="RequireFields(definition->fields.size());\n  ", workload="index_changes"),
+        after="{&change, 1});\n  last_outdated_ = jobs_.last_ticket();\n  ", workload="index_changes"),
     "survives_erasure": Mutation(
         "query rule 5: a job outlives", _LIVE_INDEX, "jobs_.RestartAll()", "void()", after="++restore_.attempt;\n  ",
         workload="index_changes"),

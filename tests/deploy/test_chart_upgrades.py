@@ -137,6 +137,10 @@ class TestOneRelease:
         wait_for("a restart", lambda: release.incarnations() != before)
         release.namespace.kubectl("rollout", "status", "deployment/kv-skein-controller", "--timeout=5m")
         assert not before.items() & release.incarnations().items()
+        # Helm would keep the mark of the restart, and a later test would lose it with the StatefulSet.
+        mark = "/spec/template/metadata/annotations/kubectl.kubernetes.io~1restartedAt"
+        release.namespace.kubectl("patch", "statefulset/kv-skein", "--type=json",
+                                  '--patch=[{"op": "remove", "path": "%s"}]' % mark)
         release.namespace.helm("rollback", release.name, "--wait", "--force-conflicts")
         release.settle()
 

@@ -202,7 +202,8 @@ def test_catching_up_closes_exactly_the_logins_that_are_refused_by_now(make_node
         assert proxies.error_of(refused[-2], "GET", "secret").startswith("LOADING")
         refused.append(connect(stale.port, "app", "old", sending="SUBSCRIBE channel"))
         refused += [connect(stale.port, *login, sending=stream) for login in (("app", "old"), ("demoted", "old"))
-                    for stream in ("MONITOR", "SYNC", "CHANGEFEED 1 NOW")]
+                    for stream in ("SYNC", "CHANGEFEED 1 NOW")]
+        assert proxies.error_of(refused[1], "MONITOR").startswith("LOADING")
         kept = [connect(port, *login) for port in (stale.port, proxy)
                 for login in (("app", "kept"), ("demoted", "old"), ("untouched", "old"), ("default", "new"))]
         thaw(owner)
