@@ -45,7 +45,8 @@ class Stage:
         self.locked = KEYS[self.nodes.index(participant)]
         for node, key in zip(self.nodes, KEYS):
             node.call("SET", key, 0)
-            node.environment = {}
+        for node in self.nodes:
+            node.environment = {}  # A restarted node does not halt again.
 
     def begin(self, threads: concurrent.futures.Executor, name: str = "INCR",
               *more: Any) -> "concurrent.futures.Future[Any]":
