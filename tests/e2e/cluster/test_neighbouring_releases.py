@@ -111,8 +111,8 @@ def test_a_cluster_with_a_secret_and_a_password_is_upgraded_and_rolled_back(make
             node.binary = binary
             node.start()
             clusters.await_whole(members)
-            await_that(lambda: linked(first) or linked(second), lambda: quorum.logs(members))
-            primary, replica = sorted((first, second), key=linked)
+            replica = await_that(lambda: next(filter(linked, (first, second)), None), lambda: quorum.logs(members))
+            primary = second if replica is first else first
             writes += 1
             assert await_that(lambda: primary.call("INCR", "b")) == writes
             caught_up(primary, replica)
