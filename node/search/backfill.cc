@@ -87,7 +87,8 @@ Backfill::Result Backfill::Visit(size_t keys, const IndexSet& indexes, const Roo
   uint64_t pending_bytes = 0, new_bytes = 0;
   for (const auto& [id, changes] : captures) {
     const ChangeCounts pending = indexes.live().at(id)->pending();
-    if (room.IsBusy(pending)) return Result::kAwaitsWorkers;
+    // Writes can keep the queue busy, and they make the index grow until the backfill has paused.
+    if (room.IsBusy(pending)) return room.IsExhausted() ? Result::kPaused : Result::kAwaitsWorkers;
     pending_bytes += pending.bytes;
     for (const IndexChange& change : changes) new_bytes += std::get<search::Capture>(change).memory();
   }

@@ -37,6 +37,7 @@ class Backfill {
     }
     // No backfill takes the node further than an eighth beyond maxmemory.
     uint64_t spare_bytes() const { return limit + limit / 8 - std::min(limit + limit / 8, used_bytes); }
+    bool IsExhausted() const { return limit != 0 && !evicts && spare_bytes() == 0; }
   };
 
   // If `rebuilds` is set, the backfill restores indexes that may have fitted in memory before. `db` is the ID of the

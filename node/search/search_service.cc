@@ -7,6 +7,7 @@
 #include "glog/logging.h"
 #include "node/api/allocation_check.h"
 #include "node/api/module_acl.h"
+#include "node/config/start.h"
 #include "node/runtime/loops.h"
 #include "node/search/index_growth.h"
 #include "node/shards/eviction_surveys.h"
@@ -14,6 +15,7 @@
 #include "node/shards/shard_work.h"
 #include "node/util/allocator.h"
 #include "node/util/available_cpus.h"
+#include "storage/folder/ownership.h"
 
 namespace skein::node {
 
@@ -23,12 +25,14 @@ SearchService::SearchService(const Loops* loops, const ShardSet* shards, Resume 
       resume_(std::move(resume)),
       workers_(loops->config()->search_workers != 0 ? loops->config()->search_workers
                                                     : std::clamp(AvailableCpus(), 2u, 16u)),
-      environment_{&workers_, &totals_, [loops] { loops->NotifyProgress(); }} {}
+      environment_{&workers_, &totals_, [loops] { loops->NotifyProgress(); }},
+      alterations_(storage::DataFilePath(DataSetOptionsOf(*loops->config()), "search-alterations")) {}
 
 void SearchService::Stop() {
   graphs_.Stop(LoadsDefinitions() ? nullptr : indexes());
   memory_pool_.Stop();
   workers_.Stop();
+  EndFinishedAlterations();
   updaters_.clear();
 }
 
@@ -48,6 +52,7 @@ void SearchService::Attach(std::span<storage::Shard* const> shards) {
   for (storage::Shard* shard : shards) updaters_.push_back(std::make_unique<IndexUpdater>(shard));
   OnDefinitions(shards[storage::kLibraryShard]->index_store().all(), {}, /*loaded=*/true);
   had_indexes_ = false;
+  alterations_.Load();
 }
 
 void SearchService::OnDefinitions(const storage::IndexDefinitions& definitions, std::string_view changed, bool loaded) {
@@ -60,9 +65,32 @@ void SearchService::OnDefinitions(const storage::IndexDefinitions& definitions, 
   after->live().ForEachDifference(before->live(), [&](uint64_t id) {
     if (!after->live().contains(id)) cursors_.With([&](auto& table, int64_t) { table.EraseIndex(id); });
   });
-  const storage::MutexLock lock(&mutex_);
-  indexes_ = after;
-  for (const auto& updater : updaters_) updater->MarkOutdated();
+  {
+    const storage::MutexLock lock(&mutex_);
+    indexes_ = after;
+    for (const auto& updater : updaters_) updater->MarkOutdated();
+  }
+  if (loaded) return;
+  after->registry().by_id().ForEachDifference(before->registry().by_id(),
+                                              [&](uint64_t id) { RecordAlteration(*before, *after, id); });
+}
+
+void SearchService::RecordAlteration(const IndexSet& before, const IndexSet& after, uint64_t id) {
+  const auto *const earlier = before.registry().by_id().Find(id), *const current = after.registry().by_id().Find(id);
+  if (earlier == nullptr || current == nullptr)
+    return alterations_.End((current == nullptr ? earlier : current)->definition->name);
+  const search::Definition& altered = *current->definition;
+  if (altered.fields.size() <= earlier->definition->fields.size()) return;
+  const BackfillSummary backfill = after.live().at(id)->backfill();
+  if (backfill.complete_fields != 0) {
+    alterations_.Begin(altered.name, backfill.complete_fields);
+  } else if ((backfill.rebuilds || backfill.deferred) && alterations_.EarlierFields(*earlier->definition) == 0) {
+    alterations_.Begin(altered.name, earlier->definition->fields.size());
+  }
+}
+
+void SearchService::EndFinishedAlterations() {
+  if (used() && !LoadsDefinitions()) alterations_.EndFinished([this] { return indexes(); });
 }
 
 void SearchService::ForEachIndexOf(const ShardWork& work, absl::FunctionRef<void(const LiveIndex&)> visit) const {
@@ -157,9 +185,12 @@ void SearchService::ResolvePauses(const IndexSet& set, SearchClock::time_point n
     if (!backfill.running || std::ranges::count(postponed_, id) != 0) continue;
     rebuilding |= backfill.rebuilds;
     if (backfill.paused && backfill.rebuilds) rebuilds.emplace_back(index->counted_bytes(), id);
-    if (!backfill.paused || backfill.complete_fields == 0 || !may_retract) continue;
+    if (!backfill.paused || !may_retract) continue;
+    const DefinitionPtr& definition = set.registry().by_id().at(id).definition;
+    const size_t fields = std::max(backfill.complete_fields, alterations_.EarlierFields(*definition));
+    if (fields == 0 || fields >= definition->fields.size()) continue;
     next_retraction_ = now + std::chrono::seconds(1);
-    retract_(set.registry().by_id().at(id).definition, backfill.complete_fields);
+    retract_(definition, fields);
   }
   // An index that cannot fit must not keep the others from being rebuilt, so the largest one is built last.
   if (rebuilds.size() > 1) {
@@ -205,6 +236,7 @@ void SearchService::Tick() {
   // The other half allows for fragmentation and for the changes that are queued.
   refillable_bytes_ = short_of_addresses ? counted_bytes() + ReadUnusedInSharedArena() / 2 : 0;
   memory_pool_.Tick(now);
+  EndFinishedAlterations();
   ResolvePauses(*set, now);
   if (!LoadsDefinitions() && !set->live().empty() && !AwaitsIndexes(/*is_replica=*/false)) had_indexes_ = true;
   for (const auto& [id, index] : set->live().List()) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "node/config/config.h"
+#include "node/search/alterations.h"
 #include "node/search/cursors.h"
 #include "node/search/graph_keeper.h"
 #include "node/search/index_set.h"
@@ -103,6 +104,9 @@ class SearchService final : public ShardIndexes {
   uint64_t ReusableBytes() const;
   void LimitQueues(const Config& config);
   IndexUpdater& CurrentUpdater(ShardHost& host);
+  // Keeps `alterations_` current after a command has created, changed or dropped an index.
+  void RecordAlteration(const IndexSet& before, const IndexSet& after, uint64_t id);
+  void EndFinishedAlterations();
   // Acts on the backfills that are paused for lack of memory.
   void ResolvePauses(const IndexSet& set, SearchClock::time_point now);
 
@@ -115,6 +119,7 @@ class SearchService final : public ShardIndexes {
   SearchWorkers workers_;
   LiveIndex::Environment environment_;
   GraphKeeper graphs_{&loops_, &workers_};
+  Alterations alterations_;
   std::vector<std::unique_ptr<IndexUpdater>> updaters_;  // one for each storage shard; only Attach changes the list
   SearchClock::time_point next_thread_start_;            // belongs to the loop that calls Tick
   SearchClock::time_point next_retraction_;              // the same

@@ -183,6 +183,24 @@ def test_an_index_that_is_rebuilt_last_does_not_grow_with_writes(make_node: Fact
     await_that(lambda: all(run(replica, "FT.SEARCH %s new LIMIT 0 0" % name) == [10000] for name in "ij"))
 
 
+@pytest.mark.parametrize("attempt", range(3))
+def test_a_backfill_pauses_although_writes_keep_its_queue_full(make_node: Factory, attempt: int) -> None:
+    """The queue sometimes empties by chance, so one attempt would often miss the fault."""
+    primary, replica = standalone(make_node), standalone(make_node, maxmemory="6mb", search_timeout=0)
+    writes = searches.wordy_writes(10000, 20)
+    write(primary, writes)
+    replicas.follow(replica, primary)
+    with primary.client(120) as client:
+        client.pipeline(["FT.CREATE i SCHEMA text TEXT NOSTEM".split(),
+                         *((*words[:-1], "new " + words[-1]) for words in writes)])
+    await_that(lambda: replica.call("HGET", "d:9999", "text").startswith(b"new"))
+    await_paused(replica)
+    await_that(lambda: replica.info("search")["search_indexing_backlog"] == "0")
+    assert counted(replica) < 9 << 20
+    replica.call("CONFIG", "SET", "maxmemory", 0)
+    await_that(lambda: run(replica, "FT.SEARCH i new LIMIT 0 0") == [10000])
+
+
 def test_new_synonyms_do_not_restart_a_backfill(make_node: Factory) -> None:
     node = standalone(make_node, maxmemory_policy="allkeys-lru")
     backfills.pause(node, "i")
@@ -337,3 +355,50 @@ def test_a_field_that_cannot_fit_is_removed_again(make_node: Factory, sharded: b
         node.call("CONFIG", "SET", "maxmemory", 0)
         run(client, "FT.ALTER i SCHEMA ADD size TAG")
         assert len(keys(client, "i", "@size:{big}")) == 50
+
+
+def restart_with(node: Node, maxmemory: int) -> None:
+    node.kill()
+    node.directives["maxmemory"] = maxmemory
+    node.start()
+
+
+def test_a_field_that_cannot_fit_is_removed_after_a_restart(make_node: Factory) -> None:
+    """The replica keeps the change unfinished until it is killed, because only a primary undoes it."""
+    primary, node = standalone(make_node), standalone(make_node, appendonly="yes", search_timeout=0)
+    run(primary, "FT.CREATE i SCHEMA n NUMERIC")
+    write(primary, searches.wordy_writes(4000, 30))
+    replicas.follow(node, primary)
+    assert await_that(lambda: run(node, "FT.SEARCH i * LIMIT 0 0")) == [4000]
+    limit = counted(node) + (1 << 20)
+    node.call("CONFIG", "SET", "maxmemory", limit)
+    run(primary, "FT.ALTER i SCHEMA ADD text TEXT")
+    await_paused(node)
+    restart_with(node, limit)
+    await_that(lambda: "Unknown field" in error(node, "FT.SEARCH i @text:w1x1"))
+    await_that(lambda: len(keys(node, "i", "@n:[0 99]")) == 100)
+    await_that(lambda: not (node.folder / "search-alterations").exists())
+
+
+def test_a_field_that_is_added_to_a_paused_index_is_removed_again(make_node: Factory) -> None:
+    node = standalone(make_node, appendonly="yes", maxmemory_policy="allkeys-lru")
+    backfills.pause(node, "i")
+    restart_with(node, int(node.info("memory")["maxmemory"]))
+    await_paused(node)
+    run(node, "FT.ALTER i SCHEMA ADD n NUMERIC")
+    await_that(lambda: len(searches.info(node, "i", "NOWAIT")["attributes"]) == 1)
+
+
+def test_a_field_that_was_complete_outlasts_a_restart_with_less_memory(make_node: Factory) -> None:
+    node = standalone(make_node, appendonly="yes", search_timeout=0)
+    run(node, "FT.CREATE i SCHEMA n NUMERIC")
+    write(node, searches.wordy_writes(4000, 30))
+    searches.await_idle(node)
+    limit = counted(node) + (1 << 20)
+    run(node, "FT.ALTER i SCHEMA ADD text TEXT")
+    assert keys(node, "i", "w1x1") == [b"d:1"]
+    await_that(lambda: not (node.folder / "search-alterations").exists())
+    restart_with(node, limit)
+    await_that(lambda: "raise maxmemory" in error(node, "FT.SEARCH i *"))
+    node.call("CONFIG", "SET", "maxmemory", 0)
+    await_that(lambda: keys(node, "i", "@text:w1x1") == [b"d:1"])
