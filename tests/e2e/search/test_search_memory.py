@@ -23,6 +23,10 @@ from support.waits import await_that
 
 pytestmark = skein_only
 
+# A replica with 6 MiB pauses a running backfill at 6.75 MiB. It may then have queued 64 KiB of writes and one read of
+# 256 KiB, which take up to 14 times their size in the index. All the writes of these tests would bring it to 22 MiB.
+MOST_WHILE_RUNNING = (6912 + 14 * (64 + 256)) << 10
+
 
 def counted(node: Node) -> int:
     return int(node.info("memory")["mem_counted_for_evict"])
@@ -178,7 +182,7 @@ def test_an_index_that_is_rebuilt_last_does_not_grow_with_writes(make_node: Fact
                     for n in range(10000)])
     await_that(lambda: replica.call("HGET", "d:9999", "text").startswith(b"new"))
     await_that(lambda: replica.info("search")["search_indexing_backlog"] == "0")
-    assert counted(replica) < 9 << 20
+    assert counted(replica) < MOST_WHILE_RUNNING
     replica.call("CONFIG", "SET", "maxmemory", 0)
     await_that(lambda: all(run(replica, "FT.SEARCH %s new LIMIT 0 0" % name) == [10000] for name in "ij"))
 
@@ -196,7 +200,7 @@ def test_a_backfill_pauses_although_writes_keep_its_queue_full(make_node: Factor
     await_that(lambda: replica.call("HGET", "d:9999", "text").startswith(b"new"))
     await_paused(replica)
     await_that(lambda: replica.info("search")["search_indexing_backlog"] == "0")
-    assert counted(replica) < 9 << 20
+    assert counted(replica) < MOST_WHILE_RUNNING
     replica.call("CONFIG", "SET", "maxmemory", 0)
     await_that(lambda: run(replica, "FT.SEARCH i new LIMIT 0 0") == [10000])
 
