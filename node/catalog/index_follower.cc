@@ -13,8 +13,12 @@ void IndexFollower::Take(const CatalogEntries& entries, const CatalogEntries* ch
   latest_ = std::make_shared<IndexCatalog>(changes != nullptr ? before->Apply(*changes) : before->Update(entries));
   const auto& now = latest_->registry().by_id();
   now.ForEachDifference(before->registry().by_id(), [&](uint64_t id) {
-    if (!now.contains(id))
+    const auto *const earlier = before->registry().by_id().Find(id), *const current = now.Find(id);
+    if (current == nullptr) {
       node_.search()->cursors().With([id](auto& table, int64_t) { table.EraseIndex(CursorIdOfSharedIndex(id)); });
+    } else if (earlier != nullptr && earlier->definition->fields.size() < current->definition->fields.size()) {
+      node_.search()->BeginAlteration(*earlier->definition, *current->definition);
+    }
   });
   const storage::MutexLock lock(&mutex_);
   current_ = latest_;

@@ -1,5 +1,5 @@
-// The FT.ALTER commands whose backfill has not ended on this node. They are kept on disk, as storage/FORMAT.md
-// describes, so that one that does not fit into memory can still be undone after a restart. Any thread may use this.
+// The FT.ALTER commands that this node may undo, because it has been their primary since they began and has not
+// finished their backfill. They are kept on disk, as storage/FORMAT.md describes. Any thread may use this.
 #ifndef SKEIN_NODE_SEARCH_ALTERATIONS_H_
 #define SKEIN_NODE_SEARCH_ALTERATIONS_H_
 
@@ -10,7 +10,6 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/functional/function_ref.h"
 #include "node/search/index_set.h"
 #include "storage/base/mutex.h"
 
@@ -22,21 +21,28 @@ class Alterations {
 
   // Reads those that the previous process has left.
   void Load();
-  // Records that the index has this many fields without the change. The record replaces any earlier one.
-  void Begin(std::string_view index, size_t earlier_fields);
+  // Call it before `altered` is stored. If an earlier change is unfinished, both are undone together.
+  void Begin(const search::Definition& earlier, const search::Definition& altered);
   void End(std::string_view index);
-  // Ends those of the indexes that are complete or gone. `indexes` must return the current set.
-  void EndFinished(absl::FunctionRef<IndexSetPtr()> indexes);
-  // Returns 0 if the index has no unfinished change.
+  // Ends those whose fields are complete.
+  void EndFinished(const IndexSet& indexes);
+  void EndAll();
+  // Returns the number of fields without the unfinished change, or 0 if there is none.
   size_t EarlierFields(const search::Definition& definition) const;
 
  private:
-  std::string PathOf(uint64_t hash, size_t earlier_fields) const;
-  void Erase(uint64_t hash) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  struct Record {
+    size_t earlier_fields;
+    uint64_t schema;  // tells the index from another one of that name, as in a restored file
+  };
+
+  size_t Find(const search::Definition& definition) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Erase(uint64_t name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::string PathOf(uint64_t name, const Record& record) const;
 
   const std::string folder_;
   mutable storage::Mutex mutex_;
-  std::map<uint64_t, size_t> earlier_fields_ ABSL_GUARDED_BY(mutex_);  // by the hash of the index's name
+  std::map<uint64_t, Record> records_ ABSL_GUARDED_BY(mutex_);  // by the hash of the index's name
 };
 
 }  // namespace skein::node

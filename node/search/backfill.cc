@@ -19,14 +19,16 @@ std::optional<search::KeyType> DocumentTypeOf(const storage::Entry& entry) {
 void Backfill::Add(const search::RegisteredIndex& index, LiveIndex& live) {
   progress_->total = shard_->KeyCount(db_) + 1;
   const size_t complete_fields = live.BeginBackfill(shard_->index(), progress_);
-  targets_[index.id] = {rebuilds_ ? 0 : live.counted_bytes(), complete_fields};
+  Target& target = targets_[index.id] = {rebuilds_ ? 0 : live.counted_bytes(), nullptr};
+  if (complete_fields != 0)
+    target.complete = std::make_shared<search::Definition>(search::WithFirstFields(*index.definition, complete_fields));
 }
 
-bool Backfill::TakesOverChange(uint64_t id) {
+std::optional<DefinitionPtr> Backfill::TakesOverChange(uint64_t id) {
   const auto target = targets_.find(id);
-  if (!progress_->paused || target == targets_.end() || target->second.complete_fields != 0) return false;
+  if (!progress_->paused || target == targets_.end()) return std::nullopt;
   repeats_ = true;
-  return true;
+  return target->second.complete;
 }
 
 Backfill::Result Backfill::Step(const IndexSet& indexes, const Room& room) {
@@ -78,8 +80,8 @@ Backfill::Result Backfill::Visit(size_t keys, const IndexSet& indexes, const Roo
     indexes.registry().ForEachCovering(entry.key(), [&](const search::RegisteredIndex& index) {
       const auto target = targets_.find(index.id);
       if (target == targets_.end()) return;
-      const size_t complete = target->second.complete_fields;
-      if (complete != 0 && !search::MayHaveFieldFrom(*index.definition, complete, entry)) return;
+      const DefinitionPtr& complete = target->second.complete;
+      if (complete != nullptr && !search::MayHaveFieldFrom(*index.definition, complete->fields.size(), entry)) return;
       if (auto capture = search::Capture::OfEntry(*index.definition, entry, storage::KeySlot(db_, entry.key())))
         captures[index.id].emplace_back(*std::move(capture));
     });

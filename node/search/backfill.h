@@ -48,9 +48,9 @@ class Backfill {
   bool Accepts(bool rebuilds) const { return cursor_ == 0 && rebuilds == rebuilds_; }
   void Add(const search::RegisteredIndex& index, LiveIndex& live);
   void Remove(uint64_t id) { targets_.erase(id); }
-  // Whether the index is to leave out a changed document, because it answers no queries and must not grow. The scan is
-  // then repeated.
-  bool TakesOverChange(uint64_t id);
+  // Call it for each changed document. A paused index must not grow, so the result is then the definition of only its
+  // complete fields, or null if it has none. The scan is repeated for the others.
+  std::optional<DefinitionPtr> TakesOverChange(uint64_t id);
   // Visits a few keys.
   Result Step(const IndexSet& indexes, const Room& room);
 
@@ -64,7 +64,7 @@ class Backfill {
 
   struct Target {
     uint64_t initial_bytes;
-    size_t complete_fields;  // A document that has none of the later fields is already indexed correctly.
+    DefinitionPtr complete;  // A document that has none of the later fields is already indexed correctly.
   };
 
   // The room that was left when the backfill last ran.

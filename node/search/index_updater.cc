@@ -156,6 +156,22 @@ std::optional<IndexChange> IndexUpdater::ChangeFor(const search::RegisteredIndex
   return JsonRevision{touched.json_before, std::move(capture)};
 }
 
+DefinitionPtr IndexUpdater::LeaveToBackfill(const search::RegisteredIndex& index, const std::string& key,
+                                            IndexChange* change) {
+  if (std::holds_alternative<ErasedKey>(*change)) return index.definition;
+  for (Backfill& backfill : backfills_) {
+    const std::optional<DefinitionPtr> complete = backfill.TakesOverChange(index.id);
+    if (!complete.has_value()) continue;
+    if (*complete == nullptr) {
+      *change = ErasedKey{key};
+      break;
+    }
+    *change = *search::Capture::OfEntry(**complete, *Find(key), storage::KeySlot(database(), key));
+    return *complete;
+  }
+  return index.definition;
+}
+
 bool IndexUpdater::MayCapture(size_t bytes, const LiveIndex& index) const {
   constexpr size_t kAlwaysCaptured = 1 << 20, kMostQueued = 2 * ChangeQueue::kMaxBytes;
   if (bytes < kAlwaysCaptured) return true;
@@ -165,14 +181,16 @@ bool IndexUpdater::MayCapture(size_t bytes, const LiveIndex& index) const {
 Backfill::Result IndexUpdater::PushDeferred(const Backfill::Room& room) {
   auto& [id, keys] = *deferred_.begin();
   LiveIndex& live = *indexes_->live().at(id);
-  const DefinitionPtr& definition = indexes_->registry().by_id().at(id).definition;
+  const search::RegisteredIndex& index = indexes_->registry().by_id().at(id);
   const ChangeCounts pending = live.pending();
   if (room.IsBusy(pending)) return Backfill::Result::kAwaitsWorkers;
   const std::string& key = *keys.begin();
   const storage::Entry* const entry = Find(key);
   std::optional<search::Capture> capture;
-  if (entry != nullptr) capture = search::Capture::OfEntry(*definition, *entry, storage::KeySlot(database(), key));
+  if (entry != nullptr)
+    capture = search::Capture::OfEntry(*index.definition, *entry, storage::KeySlot(database(), key));
   IndexChange change = capture.has_value() ? IndexChange(*std::move(capture)) : ErasedKey{key};
+  const DefinitionPtr definition = LeaveToBackfill(index, key, &change);
   if (HasAddressSpaceToIndex(pending.bytes + BytesOfChange(change), room.index_bytes, room.reusable_bytes)) {
     live.Push(definition, {&change, 1});
     keys.erase(keys.begin());
@@ -200,11 +218,9 @@ void IndexUpdater::PushChanges(bool record_ended) {
     indexes_->registry().ForEachCovering(key, [&](const search::RegisteredIndex& index) {
       std::optional<IndexChange> change = ChangeFor(index, key, touched, entry);
       if (!change.has_value()) return;
-      const auto takes_over = [&](Backfill& backfill) { return backfill.TakesOverChange(index.id); };
-      if (!std::holds_alternative<ErasedKey>(*change) && std::ranges::any_of(backfills_, takes_over))
-        change = ErasedKey{key};
+      DefinitionPtr definition = LeaveToBackfill(index, key, &*change);
       Outgoing& out = outgoing[index.id];
-      out.definition = index.definition;
+      if (out.definition == nullptr || definition != index.definition) out.definition = std::move(definition);
       // A deletion is never deferred, because the backfill that may replace the deferral would not find it.
       const bool captures =
           !std::holds_alternative<ErasedKey>(*change) && !std::holds_alternative<UnchangedValues>(*change);

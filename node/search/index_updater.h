@@ -88,6 +88,8 @@ class IndexUpdater final : private storage::KeyObserver {
   // Returns nothing if the index need not hear of the change.
   std::optional<IndexChange> ChangeFor(const search::RegisteredIndex& index, const std::string& key,
                                        const Touched& touched, const storage::Entry* entry) const;
+  // Removes from a change what a paused backfill will index later. Returns the definition with which to queue it.
+  DefinitionPtr LeaveToBackfill(const search::RegisteredIndex& index, const std::string& key, IndexChange* change);
   // Whether a record that has already captured so many bytes may capture more.
   bool MayCapture(size_t bytes, const LiveIndex& index) const;
   Backfill::Result PushDeferred(const Backfill::Room& room);

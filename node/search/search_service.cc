@@ -32,7 +32,7 @@ void SearchService::Stop() {
   graphs_.Stop(LoadsDefinitions() ? nullptr : indexes());
   memory_pool_.Stop();
   workers_.Stop();
-  EndFinishedAlterations();
+  alterations_.EndFinished(*indexes());
   updaters_.clear();
 }
 
@@ -65,32 +65,20 @@ void SearchService::OnDefinitions(const storage::IndexDefinitions& definitions, 
   after->live().ForEachDifference(before->live(), [&](uint64_t id) {
     if (!after->live().contains(id)) cursors_.With([&](auto& table, int64_t) { table.EraseIndex(id); });
   });
-  {
-    const storage::MutexLock lock(&mutex_);
-    indexes_ = after;
-    for (const auto& updater : updaters_) updater->MarkOutdated();
-  }
-  if (loaded) return;
-  after->registry().by_id().ForEachDifference(before->registry().by_id(),
-                                              [&](uint64_t id) { RecordAlteration(*before, *after, id); });
+  after->registry().by_id().ForEachDifference(before->registry().by_id(), [&](uint64_t id) {
+    const auto *const earlier = before->registry().by_id().Find(id), *const now = after->registry().by_id().Find(id);
+    if (!loaded && earlier != nullptr &&
+        (now == nullptr || now->definition->fields.size() < earlier->definition->fields.size()))
+      alterations_.End(earlier->definition->name);
+  });
+  const storage::MutexLock lock(&mutex_);
+  indexes_ = after;
+  for (const auto& updater : updaters_) updater->MarkOutdated();
 }
 
-void SearchService::RecordAlteration(const IndexSet& before, const IndexSet& after, uint64_t id) {
-  const auto *const earlier = before.registry().by_id().Find(id), *const current = after.registry().by_id().Find(id);
-  if (earlier == nullptr || current == nullptr)
-    return alterations_.End((current == nullptr ? earlier : current)->definition->name);
-  const search::Definition& altered = *current->definition;
-  if (altered.fields.size() <= earlier->definition->fields.size()) return;
-  const BackfillSummary backfill = after.live().at(id)->backfill();
-  if (backfill.complete_fields != 0) {
-    alterations_.Begin(altered.name, backfill.complete_fields);
-  } else if ((backfill.rebuilds || backfill.deferred) && alterations_.EarlierFields(*earlier->definition) == 0) {
-    alterations_.Begin(altered.name, earlier->definition->fields.size());
-  }
-}
-
-void SearchService::EndFinishedAlterations() {
-  if (used() && !LoadsDefinitions()) alterations_.EndFinished([this] { return indexes(); });
+void SearchService::BeginAlteration(const search::Definition& earlier, const search::Definition& altered) {
+  alterations_.EndFinished(*indexes());
+  alterations_.Begin(earlier, altered);
 }
 
 void SearchService::ForEachIndexOf(const ShardWork& work, absl::FunctionRef<void(const LiveIndex&)> visit) const {
@@ -163,6 +151,10 @@ IndexUpdater& SearchService::CurrentUpdater(ShardHost& host) {
 Backfill::Result SearchService::StepBackfills(ShardHost& host, const Config& config) {
   LimitQueues(config);
   const WriteGate& gate = host.state().gate;
+  // Another node may finish these changes, and clients then rely on them. In a cluster, the guard also calls a primary
+  // a replica just after its restart.
+  const bool replica = config.cluster_enabled ? !gate.routing->is_primary() : gate.guard.replica;
+  if (replica || gate.standby.read_only()) alterations_.EndAll();
   const Backfill::Result result =
       CurrentUpdater(host).StepBackfills({.free_bytes = FreeBytes(config),
                                           .limit = config.maxmemory,
@@ -185,10 +177,10 @@ void SearchService::ResolvePauses(const IndexSet& set, SearchClock::time_point n
     if (!backfill.running || std::ranges::count(postponed_, id) != 0) continue;
     rebuilding |= backfill.rebuilds;
     if (backfill.paused && backfill.rebuilds) rebuilds.emplace_back(index->counted_bytes(), id);
-    if (!backfill.paused || !may_retract) continue;
+    if (!backfill.paused || !may_retract || (backfill.complete_fields == 0 && !backfill.rebuilds)) continue;
     const DefinitionPtr& definition = set.registry().by_id().at(id).definition;
-    const size_t fields = std::max(backfill.complete_fields, alterations_.EarlierFields(*definition));
-    if (fields == 0 || fields >= definition->fields.size()) continue;
+    const size_t fields = alterations_.EarlierFields(*definition);
+    if (fields == 0) continue;
     next_retraction_ = now + std::chrono::seconds(1);
     retract_(definition, fields);
   }
@@ -236,7 +228,7 @@ void SearchService::Tick() {
   // The other half allows for fragmentation and for the changes that are queued.
   refillable_bytes_ = short_of_addresses ? counted_bytes() + ReadUnusedInSharedArena() / 2 : 0;
   memory_pool_.Tick(now);
-  EndFinishedAlterations();
+  alterations_.EndFinished(*set);
   ResolvePauses(*set, now);
   if (!LoadsDefinitions() && !set->live().empty() && !AwaitsIndexes(/*is_replica=*/false)) had_indexes_ = true;
   for (const auto& [id, index] : set->live().List()) {

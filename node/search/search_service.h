@@ -61,6 +61,8 @@ class SearchService final : public ShardIndexes {
   MemoryPool& memory_pool() { return memory_pool_; }
   // Call it before the node accepts writes.
   void set_retract(Retract retract) { retract_ = std::move(retract); }
+  // Call it for a new FT.ALTER, before its result is stored. A primary undoes no other change that does not fit.
+  void BeginAlteration(const search::Definition& earlier, const search::Definition& altered);
   // Whether queries would wait for the indexes of data that the node has loaded. A primary that has once had its
   // indexes does not report this, because it is the only node that can serve its clients.
   bool AwaitsIndexes(bool is_replica) const;
@@ -104,9 +106,6 @@ class SearchService final : public ShardIndexes {
   uint64_t ReusableBytes() const;
   void LimitQueues(const Config& config);
   IndexUpdater& CurrentUpdater(ShardHost& host);
-  // Keeps `alterations_` current after a command has created, changed or dropped an index.
-  void RecordAlteration(const IndexSet& before, const IndexSet& after, uint64_t id);
-  void EndFinishedAlterations();
   // Acts on the backfills that are paused for lack of memory.
   void ResolvePauses(const IndexSet& set, SearchClock::time_point now);
 

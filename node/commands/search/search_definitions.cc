@@ -153,7 +153,9 @@ absl::Status FtAlter(SearchCall& context) {
   absl::Status status = index.status();
   search::IndexRegistry registry = context.indexes->registry();
   if (status.ok()) status = registry.Alter(argv[1], argv.subspan(2)).status();
-  if (status.ok()) StoreIndexes(context, registry, argv.subspan(1, 1));
+  if (!status.ok()) return status;
+  context.service.BeginAlteration(*index->definition, *registry.Find(argv[1])->definition);
+  StoreIndexes(context, registry, argv.subspan(1, 1));
   return status;
 }
 

@@ -9,6 +9,7 @@
 #include "fmt/format.h"
 #include "storage/search/query/condition_parser.h"
 #include "storage/search/query/query_arguments.h"
+#include "storage/search/query/query_pieces.h"
 #include "storage/search/query/query_scanner.h"
 #include "storage/search/text/word_splitter.h"
 
@@ -59,6 +60,7 @@ class QueryParser {
  private:
   using Kind = QueryNode::Kind;
   using Node = std::unique_ptr<QueryNode>;
+  using Piece = QueryPiece;
   using Rule = Node (QueryParser::*)();
 
   bool AtOperand() {
@@ -207,12 +209,17 @@ class QueryParser {
     in_.CheckPattern(pattern, offset);
     if (pattern.kind == TermPattern::Kind::kWildcard) return Wildcard(std::move(pattern), offset);
     if (pattern.text.empty() && pattern.kind == TermPattern::Kind::kExact) return EmptyText(offset);
-    const std::vector<Piece> pieces = Split(pattern.text);
+    const bool open_start = pattern.kind == TermPattern::Kind::kSuffix || pattern.kind == TermPattern::Kind::kInfix;
+    const std::vector<Piece> pieces = (open_start ? SplitEndOfTerm : SplitTerm)(pattern.text, definition_.spelling());
     // Punctuation means nothing in a query. However, a user's input that has no words must not match everything.
     if (pieces.empty() && pattern.kind == TermPattern::Kind::kExact && !is_parameter) return nullptr;
     std::vector<Node> readings;
     readings.push_back(WordsWithSynonyms(pattern, pieces));
-    if (pattern.kind == TermPattern::Kind::kPrefix) AddLongerPrefixes(pattern, pieces, &readings);
+    if (pattern.kind == TermPattern::Kind::kPrefix) {
+      ForEachOtherLastWord(pattern.text, pieces, definition_.spelling(), [&](std::span<const Piece> other) {
+        if (in_.status().ok()) readings.push_back(WordsWithSynonyms(pattern, other));
+      });
+    }
     // A document may have escaped the punctuation, and so have all of this as one word.
     pattern.text = NormalizeWord(is_parameter ? pattern.text : UnescapeQueryText(pattern.text), definition_.spelling());
     if (pieces.empty() || (std::ranges::any_of(pattern.text, IsWordSeparator) && pattern.text != pieces.front().text))
@@ -220,37 +227,7 @@ class QueryParser {
     return Combine(Kind::kOr, std::move(readings));
   }
 
-  struct Piece {
-    std::string text, accented;
-    bool is_ordinary, stands_apart;
-    bool continues;  // Only a dictionary has separated it from the previous piece.
-  };
-
-  std::vector<Piece> Split(std::string_view text) {
-    std::vector<Piece> pieces;
-    size_t end = 0;
-    ForEachWord(text, definition_.spelling(), [&](const Word& word) {
-      if (word.kind == Word::Kind::kGap || pieces.size() > kMaxQueryClauses) return;
-      const bool is_ordinary = word.kind == Word::Kind::kOrdinary;
-      const bool apart = is_ordinary ? HasWhiteSpace(text.substr(end, word.begin - end)) : word.begin > end;
-      const bool continues = is_ordinary && word.begin == end && !pieces.empty() && pieces.back().is_ordinary;
-      pieces.push_back({std::string(word.text), std::string(word.accented), is_ordinary, apart, continues});
-      end = word.end;
-    });
-    return pieces;
-  }
-
-  // A dictionary cuts an unfinished word into pieces, so the prefix may begin at any of the last few.
-  void AddLongerPrefixes(const TermPattern& whole, std::vector<Piece> pieces, std::vector<Node>* readings) {
-    constexpr int kMostJoined = 8;
-    for (int joined = 0; joined < kMostJoined && !pieces.empty() && pieces.back().continues; ++joined) {
-      const Piece last = std::move(pieces.back());
-      pieces.pop_back();
-      pieces.back().text += last.text;
-      pieces.back().accented += last.accented;
-      readings->push_back(WordsWithSynonyms(whole, pieces));
-    }
-  }
+  std::vector<Piece> Split(std::string_view text) const { return SplitTerm(text, definition_.spelling()); }
 
   // All the pieces must occur, and those that do not stand apart in sequence. An asterisk applies to the
   // piece next to it. `follows` says that the caller requires some earlier words.

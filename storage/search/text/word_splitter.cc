@@ -130,8 +130,10 @@ class WordSplitter {
   void Visit(std::string_view word, size_t begin, size_t end, Word::Kind kind) {
     const std::string accented = NormalizeWord(word, {});
     if (accented.empty()) return;
-    if (spelling_.accents == Accents::kKept) return Emit({accented, begin, end, kind});
-    if (const std::string folded = FoldAccents(accented); !folded.empty()) Emit({folded, begin, end, kind, accented});
+    const bool is_unspaced = class_ == CharacterClass::kUnspaced;
+    if (spelling_.accents == Accents::kKept) return Emit({accented, begin, end, kind, accented, is_unspaced});
+    if (const std::string folded = FoldAccents(accented); !folded.empty())
+      Emit({folded, begin, end, kind, accented, is_unspaced});
   }
 
   // A stop word between two ideographs leaves a gap.

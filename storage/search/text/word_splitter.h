@@ -24,6 +24,7 @@ struct Word {
   size_t begin, end;      // the bytes of the original text
   Kind kind = Kind::kOrdinary;
   std::string_view accented = text;  // the same before its accents were folded
+  bool is_unspaced = false;          // A dictionary has split the text around it.
 };
 
 // Visits the words in order, except `stop_words`. A backslash makes the next character part of the word, unless that is

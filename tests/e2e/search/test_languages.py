@@ -120,7 +120,12 @@ def test_no_query_requires_a_stop_word(make_node: Factory, query: str, value: st
     assert find(index_texts(make_node, "", "We sell a tent!"), value, query) == [0]
 
 
-@pytest.mark.parametrize("text", ["โปรแกรม", "ข้อมูล", "สามารถ", "เปิดโปรแกรม"])
+@pytest.mark.parametrize("text", ["โปรแกรม", "ข้อมูล", "สามารถ", "เปิดโปรแกรม", "ร้านอาหารญี่ปุ่น", "รองเท้าวิ่ง"])
 def test_every_beginning_of_a_thai_text_finds_it(make_node: Factory, text: str) -> None:
     node = index_texts(make_node, "", text, "ภาษา")
     assert [find(node, text[:end], "$q*") for end in range(2, len(text) + 1)] == [[0]] * (len(text) - 1)
+
+
+@pytest.mark.parametrize("query, value", [("*$q", "ाया"), ("*$q*", "ाय"), ("*$q", "ा-है")])
+def test_a_suffix_keeps_its_first_vowel_sign(make_node: Factory, query: str, value: str) -> None:
+    assert find(index_texts(make_node, "", "गय है", "बनाया है", "संख्या"), value, query) == [1]

@@ -19,7 +19,7 @@ from support.followers import standalone
 from support.harness import Node
 from support.memory_use import limited, memory
 from support.searches import error, keys, run
-from support.waits import await_that
+from support.waits import await_that, happens_within
 
 pytestmark = skein_only
 
@@ -367,21 +367,83 @@ def restart_with(node: Node, maxmemory: int) -> None:
     node.start()
 
 
-def test_a_field_that_cannot_fit_is_removed_after_a_restart(make_node: Factory) -> None:
-    """The replica keeps the change unfinished until it is killed, because only a primary undoes it."""
-    primary, node = standalone(make_node), standalone(make_node, appendonly="yes", search_timeout=0)
-    run(primary, "FT.CREATE i SCHEMA n NUMERIC")
-    write(primary, searches.wordy_writes(4000, 30))
-    replicas.follow(node, primary)
-    assert await_that(lambda: run(node, "FT.SEARCH i * LIMIT 0 0")) == [4000]
-    limit = counted(node) + (1 << 20)
-    node.call("CONFIG", "SET", "maxmemory", limit)
-    run(primary, "FT.ALTER i SCHEMA ADD text TEXT")
-    await_paused(node)
+def fields(node: Node) -> int:
+    return len(searches.info(node, "i", "NOWAIT")["attributes"])
+
+
+def index_numbers(node: Node, client: resp.Client) -> int:
+    """Returns a limit for the node that leaves no room for an index of the texts."""
+    await_that(lambda: run(client, "FT.CREATE i SCHEMA n NUMERIC"))
+    client.pipeline(searches.wordy_writes(4000, 30))
+    searches.await_idle(node)
+    return counted(node) + (1 << 20)
+
+
+@pytest.mark.parametrize("sharded", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_a_field_that_cannot_fit_is_removed_after_a_restart(make_node: Factory, sharded: bool) -> None:
+    node = (proxies.form(make_node, cluster_shared_state="yes", **proxies.DEFAULTS)[0] if sharded
+            else standalone(make_node, appendonly="yes"))
+    with proxies.connect(node) if sharded else node.client(60) as client:
+        limit = index_numbers(node, client)
+        node.call("CONFIG", "SET", "maxmemory", limit)
+        run(client, "FT.ALTER i SCHEMA ADD text TEXT")
     restart_with(node, limit)
     await_that(lambda: "Unknown field" in error(node, "FT.SEARCH i @text:w1x1"))
     await_that(lambda: len(keys(node, "i", "@n:[0 99]")) == 100)
     await_that(lambda: not (node.folder / "search-alterations").exists())
+
+
+def pause_new_field_on_replica(make_node: Factory) -> tuple[Node, Node]:
+    primary, replica = standalone(make_node, search_timeout=0), standalone(make_node, search_timeout=0)
+    with primary.client(60) as client:
+        index_numbers(primary, client)
+    replicas.follow(replica, primary)
+    assert await_that(lambda: run(replica, "FT.SEARCH i * LIMIT 0 0")) == [4000]
+    replica.call("CONFIG", "SET", "maxmemory", counted(replica) + (1 << 20))
+    run(primary, "FT.ALTER i SCHEMA ADD text TEXT")
+    assert keys(primary, "i", "w1x1") == [b"d:1"]
+    await_paused(replica)
+    return primary, replica
+
+
+def loses_field(node: Node) -> bool:
+    """A primary looks for changes to undo ten times a second."""
+    return happens_within(lambda: fields(node) < 2, 1.5)
+
+
+def test_a_promoted_replica_keeps_a_field_that_its_primary_has_finished(make_node: Factory) -> None:
+    _, replica = pause_new_field_on_replica(make_node)
+    replica.call("REPLICAOF", "NO", "ONE")
+    assert not loses_field(replica) and len(keys(replica, "i", "@n:[0 99]")) == 100
+    replica.call("CONFIG", "SET", "maxmemory", 0)
+    await_that(lambda: keys(replica, "i", "@text:w1x1") == [b"d:1"])
+
+
+def test_a_paused_field_does_not_grow_with_writes_and_misses_none(make_node: Factory) -> None:
+    primary, replica = pause_new_field_on_replica(make_node)
+    await_that(lambda: replica.info("search")["search_indexing_backlog"] == "0")
+    before = counted(replica)
+    write(primary, [(*words[:-1], "new " + words[-1], "n", -1) for words in searches.wordy_writes(4000, 30)])
+    await_that(lambda: run(replica, "FT.SEARCH i @n:[-1] LIMIT 0 0") == [4000])
+    assert counted(replica) < before + (2 << 20)
+    replica.call("CONFIG", "SET", "maxmemory", 0)
+    await_that(lambda: run(replica, "FT.SEARCH i new LIMIT 0 0") == [4000])
+
+
+@pytest.mark.slow
+def test_a_shard_that_restarts_from_an_older_snapshot_keeps_a_finished_field(make_node: Factory) -> None:
+    node, other, _ = proxies.form(make_node, cluster_shared_state="yes", search_timeout=60000)
+    with proxies.connect(node) as client:
+        limit = index_numbers(node, client)
+        node.call("SAVE")
+        run(client, "FT.ALTER i SCHEMA ADD text TEXT")
+        assert keys(client, "i", "w1x1") == [b"d:1"]
+    await_that(lambda: not (node.folder / "search-alterations").exists())
+    restart_with(node, limit)
+    await_paused(node)
+    assert not loses_field(node)
+    node.call("CONFIG", "SET", "maxmemory", 0)
+    await_that(lambda: keys(other, "i", "@text:w1x1") == [b"d:1"])
 
 
 def test_a_field_that_is_added_to_a_paused_index_is_removed_again(make_node: Factory) -> None:
@@ -390,19 +452,18 @@ def test_a_field_that_is_added_to_a_paused_index_is_removed_again(make_node: Fac
     restart_with(node, int(node.info("memory")["maxmemory"]))
     await_paused(node)
     run(node, "FT.ALTER i SCHEMA ADD n NUMERIC")
-    await_that(lambda: len(searches.info(node, "i", "NOWAIT")["attributes"]) == 1)
+    await_that(lambda: fields(node) == 1)
 
 
 def test_a_field_that_was_complete_outlasts_a_restart_with_less_memory(make_node: Factory) -> None:
     node = standalone(make_node, appendonly="yes", search_timeout=0)
-    run(node, "FT.CREATE i SCHEMA n NUMERIC")
-    write(node, searches.wordy_writes(4000, 30))
-    searches.await_idle(node)
-    limit = counted(node) + (1 << 20)
+    with node.client(60) as client:
+        limit = index_numbers(node, client)
     run(node, "FT.ALTER i SCHEMA ADD text TEXT")
     assert keys(node, "i", "w1x1") == [b"d:1"]
     await_that(lambda: not (node.folder / "search-alterations").exists())
     restart_with(node, limit)
-    await_that(lambda: "raise maxmemory" in error(node, "FT.SEARCH i *"))
+    await_paused(node)
+    assert not loses_field(node)
     node.call("CONFIG", "SET", "maxmemory", 0)
     await_that(lambda: keys(node, "i", "@text:w1x1") == [b"d:1"])
