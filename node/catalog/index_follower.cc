@@ -11,12 +11,14 @@ void IndexFollower::Take(const CatalogEntries& entries, const CatalogEntries* ch
   if (!Sharded(*node_.config())) return;
   const IndexCatalogPtr before = latest_;
   latest_ = std::make_shared<IndexCatalog>(changes != nullptr ? before->Apply(*changes) : before->Update(entries));
+  const bus::TopologyPtr topology = node_.topology();
   const auto& now = latest_->registry().by_id();
   now.ForEachDifference(before->registry().by_id(), [&](uint64_t id) {
     const auto *const earlier = before->registry().by_id().Find(id), *const current = now.Find(id);
     if (current == nullptr) {
       node_.search()->cursors().With([id](auto& table, int64_t) { table.EraseIndex(CursorIdOfSharedIndex(id)); });
-    } else if (earlier != nullptr && earlier->definition->fields.size() < current->definition->fields.size()) {
+    } else if (earlier != nullptr && earlier->definition->fields.size() < current->definition->fields.size() &&
+               (topology == nullptr || topology->me().primary)) {
       node_.search()->BeginAlteration(*earlier->definition, *current->definition);
     }
   });

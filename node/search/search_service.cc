@@ -137,6 +137,7 @@ bool SearchService::Evicts(const Config& config) const {
 }
 
 void SearchService::ReviewDatabase(uint32_t shard, const Routing& routing) {
+  if (!routing.is_primary()) alterations_.EndAll();
   if (routing.ServesDatabase(DatabaseOf(shard) ^ storage::kWholeDatabase)) updaters_[shard]->MarkOutdated();
 }
 
@@ -151,8 +152,7 @@ IndexUpdater& SearchService::CurrentUpdater(ShardHost& host) {
 Backfill::Result SearchService::StepBackfills(ShardHost& host, const Config& config) {
   LimitQueues(config);
   const WriteGate& gate = host.state().gate;
-  // Another node may finish these changes, and clients then rely on them. In a cluster, the guard also calls a primary
-  // a replica just after its restart.
+  // Another node may finish these changes. In a cluster, the guard also calls a restarted primary a replica at first.
   const bool replica = config.cluster_enabled ? !gate.routing->is_primary() : gate.guard.replica;
   if (replica || gate.standby.read_only()) alterations_.EndAll();
   const Backfill::Result result =
@@ -165,6 +165,7 @@ Backfill::Result SearchService::StepBackfills(ShardHost& host, const Config& con
                                           .reusable_bytes = ReusableBytes(),
                                           .queue_bytes = environment_.queue_bytes});
   if (result == Backfill::Result::kPaused && gate.is_primary() && !gate.standby.read_only()) paused_as_primary_ = true;
+  if (!HasBackfillWork(host.index)) alterations_.EndFinished(*indexes());  // before a query can use the new fields
   return result;
 }
 

@@ -216,12 +216,18 @@ class QueryParser {
     std::vector<Node> readings;
     readings.push_back(WordsWithSynonyms(pattern, pieces));
     if (pattern.kind == TermPattern::Kind::kPrefix) {
+      // A stop word is not searched for, so a reading that makes up another one would lose a part of the text.
+      const auto is_stop_word = [this](const Piece& piece) { return IsStopWord(piece.accented); };
       ForEachOtherLastWord(pattern.text, pieces, definition_.spelling(), [&](std::span<const Piece> other) {
-        if (in_.status().ok()) readings.push_back(WordsWithSynonyms(pattern, other));
+        if (in_.status().ok() &&
+            std::ranges::count_if(other, is_stop_word) <= std::ranges::count_if(pieces, is_stop_word))
+          readings.push_back(WordsWithSynonyms(pattern, other));
       });
     }
     // A document may have escaped the punctuation, and so have all of this as one word.
+    const bool had_text = !pattern.text.empty();
     pattern.text = NormalizeWord(is_parameter ? pattern.text : UnescapeQueryText(pattern.text), definition_.spelling());
+    if (had_text && pattern.text.empty()) return std::make_unique<QueryNode>(Kind::kNothing);  // It was invisible.
     if (pieces.empty() || (std::ranges::any_of(pattern.text, IsWordSeparator) && pattern.text != pieces.front().text))
       readings.push_back(Text(std::move(pattern)));
     return Combine(Kind::kOr, std::move(readings));

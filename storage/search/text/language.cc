@@ -6,6 +6,7 @@
 #include <array>
 #include <memory>
 
+#include "absl/strings/str_replace.h"
 #include "glog/logging.h"
 #include "storage/base/utf8.h"
 #include "storage/search/text/words.h"
@@ -64,6 +65,10 @@ std::string_view LanguageName(Language language) { return kLanguageNames[static_
 
 std::string Stem(std::string_view word, Language language) {
   if (!CanBeStemmed(word)) return std::string(word);
+  // Snowball knows these Romanian letters only with a cedilla, but the standard spelling has a comma.
+  std::string respelled;
+  if (LanguageName(language) == "romanian")
+    word = respelled = absl::StrReplaceAll({word.data(), word.size()}, {{"ș", "ş"}, {"ț", "ţ"}});
   sb_stemmer* const stemmer = StemmerOfThisThread(language);
   const sb_symbol* const stem =
       sb_stemmer_stem(stemmer, reinterpret_cast<const sb_symbol*>(word.data()), static_cast<int>(word.size()));

@@ -32,6 +32,8 @@ UChar32 TakeCodePoint(std::string_view text, size_t* at) {
   return c;
 }
 
+bool NeedsDictionary(UChar32 c) { return u_getIntPropertyValue(c, UCHAR_LINE_BREAK) == U_LB_COMPLEX_CONTEXT; }
+
 CharacterClass ClassOfCharacter(UChar32 c) {
   using enum CharacterClass;
   constexpr UChar32 kZeroWidthSpace = 0x200b, kTradeMark = 0x2122, kFirstUnspaced = 0xe00;
@@ -46,7 +48,7 @@ CharacterClass ClassOfCharacter(UChar32 c) {
   if (cluster == U_GCB_REGIONAL_INDICATOR || (c > kTradeMark && u_hasBinaryProperty(c, UCHAR_EXTENDED_PICTOGRAPHIC)))
     return kUnspaced;
   if ((category & (U_GC_P_MASK | U_GC_S_MASK | U_GC_Z_MASK | U_GC_CC_MASK) & ~U_GC_PC_MASK) != 0) return kSeparator;
-  if (u_getIntPropertyValue(c, UCHAR_LINE_BREAK) == U_LB_COMPLEX_CONTEXT) return kUnspaced;
+  if (NeedsDictionary(c)) return kUnspaced;
   for (const UScriptCode script : {USCRIPT_HAN, USCRIPT_HIRAGANA, USCRIPT_KATAKANA, USCRIPT_HANGUL}) {
     if (uscript_hasScript(c, script)) return kIdeograph;
   }
@@ -130,7 +132,8 @@ class WordSplitter {
   void Visit(std::string_view word, size_t begin, size_t end, Word::Kind kind) {
     const std::string accented = NormalizeWord(word, {});
     if (accented.empty()) return;
-    const bool is_unspaced = class_ == CharacterClass::kUnspaced;
+    size_t at = 0;
+    const bool is_unspaced = class_ == CharacterClass::kUnspaced && NeedsDictionary(TakeCodePoint(word, &at));
     if (spelling_.accents == Accents::kKept) return Emit({accented, begin, end, kind, accented, is_unspaced});
     if (const std::string folded = FoldAccents(accented); !folded.empty())
       Emit({folded, begin, end, kind, accented, is_unspaced});

@@ -129,3 +129,16 @@ def test_every_beginning_of_a_thai_text_finds_it(make_node: Factory, text: str) 
 @pytest.mark.parametrize("query, value", [("*$q", "ाया"), ("*$q*", "ाय"), ("*$q", "ा-है")])
 def test_a_suffix_keeps_its_first_vowel_sign(make_node: Factory, query: str, value: str) -> None:
     assert find(index_texts(make_node, "", "गय है", "बनाया है", "संख्या"), value, query) == [1]
+
+
+@pytest.mark.parametrize("options", ["", "FOLDACCENTS"])
+def test_romanian_is_stemmed_in_both_spellings(make_node: Factory, options: str) -> None:
+    node = index_texts(make_node, options + " LANGUAGE romanian", "folosește", "foloseşte", "folosesc", "tipăriți")
+    assert [find(node, word) for word in ("folosesc", "folosește", "tipărit")] == [[0, 1, 2], [0, 1, 2], [3]]
+
+
+@pytest.mark.parametrize("options, text, prefix", [
+    ("STOPWORDS 1 มา", "กระเป๋า", "มาก"), ("STOPWORDS 1 ว่า", "งาน", "ว่าง"), ("", "👩 💻", "👩\u200d💻"),
+    ("", "tent", "\ufe0f")])
+def test_a_prefix_does_not_find_a_text_without_it(make_node: Factory, options: str, text: str, prefix: str) -> None:
+    assert 0 not in find(index_texts(make_node, options, text), prefix, "$q*")

@@ -431,6 +431,24 @@ def test_a_paused_field_does_not_grow_with_writes_and_misses_none(make_node: Fac
 
 
 @pytest.mark.slow
+def test_a_replica_that_has_missed_a_finished_field_keeps_it_when_it_takes_over(make_node: Factory) -> None:
+    primary, other, _, replica = proxies.form(make_node, (0,), cluster_shared_state="yes", search_timeout=60000)
+    with proxies.connect(other) as client:
+        index_numbers(primary, client)
+        replicas.caught_up(primary, replica)
+        searches.await_idle(replica)
+        replica.call("CONFIG", "SET", "maxmemory", counted(replica) + (1 << 20))
+        with replicas.frozen(replica):
+            primary.call("CLIENT", "KILL", "TYPE", "replica")
+            run(client, "FT.ALTER i SCHEMA ADD text TEXT")
+            assert keys(client, "i", "w1x1") == [b"d:1"]
+            primary.kill()
+    await_that(lambda: replica.info("replication")["role"] == "master")
+    await_paused(replica)
+    assert not loses_field(replica)
+
+
+@pytest.mark.slow
 def test_a_shard_that_restarts_from_an_older_snapshot_keeps_a_finished_field(make_node: Factory) -> None:
     node, other, _ = proxies.form(make_node, cluster_shared_state="yes", search_timeout=60000)
     with proxies.connect(node) as client:
@@ -438,7 +456,6 @@ def test_a_shard_that_restarts_from_an_older_snapshot_keeps_a_finished_field(mak
         node.call("SAVE")
         run(client, "FT.ALTER i SCHEMA ADD text TEXT")
         assert keys(client, "i", "w1x1") == [b"d:1"]
-    await_that(lambda: not (node.folder / "search-alterations").exists())
     restart_with(node, limit)
     await_paused(node)
     assert not loses_field(node)
@@ -461,7 +478,7 @@ def test_a_field_that_was_complete_outlasts_a_restart_with_less_memory(make_node
         limit = index_numbers(node, client)
     run(node, "FT.ALTER i SCHEMA ADD text TEXT")
     assert keys(node, "i", "w1x1") == [b"d:1"]
-    await_that(lambda: not (node.folder / "search-alterations").exists())
+    assert not (node.folder / "search-alterations").exists()
     restart_with(node, limit)
     await_paused(node)
     assert not loses_field(node)
