@@ -39,7 +39,7 @@ void Alterations::Load() {
   }
 }
 
-// The caller may hold the locks of storage shards, so the file is empty and is not synced.
+// The file is not synced, because a node that has lost it merely keeps the fields.
 void Alterations::Begin(const search::Definition& earlier, const search::Definition& altered) {
   const uint64_t name = HashOfIndexName(altered.name);
   const Record record{earlier.fields.size(), HashOfFirstFields(altered, earlier.fields.size() + 1)};
@@ -88,7 +88,8 @@ void Alterations::Erase(uint64_t name) {
   const auto erased = records_.extract(name);
   if (erased.empty()) return;
   storage::FileSystem& fs = *storage::RealFileSystem();
-  const absl::Status status = fs.RemoveFile(PathOf(name, erased.mapped()));
+  absl::Status status = fs.RemoveFile(PathOf(name, erased.mapped()));
+  if (status.ok()) status = fs.SyncDir(folder_);
   LOG_IF(WARNING, !status.ok() && !absl::IsNotFound(status))
       << "cannot remove the record of an FT.ALTER: " << status.message();
   if (records_.empty()) fs.RemoveDir(folder_).IgnoreError();

@@ -86,7 +86,7 @@ Backfill::Result IndexUpdater::StepBackfills(const Backfill::Room& room) {
     if (result != kDone) backfills_.push_back(std::move(backfills_.front()));
     backfills_.pop_front();
     backfilling_.store(!backfills_.empty(), std::memory_order_relaxed);
-    if (result == kProgress || result == kDone) return kProgress;
+    if (result == kProgress || result == kDone) return result;
     if (result == kAwaitsWorkers) obstacle = result;
   }
   return obstacle;

@@ -42,7 +42,7 @@ class IndexUpdater final : private storage::KeyObserver {
   // Pushes what the running transaction or script has changed so far, so that its own query can see that.
   void PushOpenRecord() { PushChanges(/*record_ended=*/false); }
   bool has_unpushed_changes() const { return !touched_.empty(); }
-  // Does one step of one backfill. Returns kDone if none is left, and kPaused if none can go on soon.
+  // Does one step of one backfill. Returns kDone if that has ended or none is left, and kPaused if none can go on soon.
   Backfill::Result StepBackfills(const Backfill::Room& room);
 
   // Whether the home loop has to call Adopt and StepBackfills. Any thread may call these four.

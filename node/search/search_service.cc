@@ -165,8 +165,9 @@ Backfill::Result SearchService::StepBackfills(ShardHost& host, const Config& con
                                           .reusable_bytes = ReusableBytes(),
                                           .queue_bytes = environment_.queue_bytes});
   if (result == Backfill::Result::kPaused && gate.is_primary() && !gate.standby.read_only()) paused_as_primary_ = true;
-  if (!HasBackfillWork(host.index)) alterations_.EndFinished(*indexes());  // before a query can use the new fields
-  return result;
+  if (result != Backfill::Result::kDone) return result;
+  alterations_.EndFinished(*indexes());  // The shard's lock keeps queries from using the new fields before this.
+  return HasBackfillWork(host.index) ? Backfill::Result::kProgress : result;
 }
 
 void SearchService::ResolvePauses(const IndexSet& set, SearchClock::time_point now) {

@@ -484,3 +484,13 @@ def test_a_field_that_was_complete_outlasts_a_restart_with_less_memory(make_node
     assert not loses_field(node)
     node.call("CONFIG", "SET", "maxmemory", 0)
     await_that(lambda: keys(node, "i", "@text:w1x1") == [b"d:1"])
+
+
+def test_a_finished_change_is_final_at_once_beside_a_paused_index(make_node: Factory) -> None:
+    node = standalone(make_node, maxmemory_policy="allkeys-lru", search_timeout=0)
+    run(node, "FT.CREATE i PREFIX 1 large:99 SCHEMA n NUMERIC")
+    backfills.pause(node, "large")
+    for number in range(5):
+        run(node, "FT.ALTER i SCHEMA ADD tag%d TAG" % number)
+        assert keys(node, "i", "@tag%d:{x}" % number) == []
+        assert not (node.folder / "search-alterations").exists()
