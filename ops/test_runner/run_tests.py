@@ -62,9 +62,9 @@ DEFAULT_STAGES = {
 STAGES = DEFAULT_STAGES | {
     "asan": Stage("unit tests under ASan and UBSan", lambda options: unit_tests.sanitized("asan", options.full)),
     "corpus": Stage("replay of the fuzz corpora", lambda _: fuzzers.replay()),
-    "core-asan": Stage("core system tests on the ASan node", lambda _: system_tests.sanitized_core("asan")),
+    "core-asan": Stage("core system tests on the ASan node", lambda _: system_tests.sanitized_core("asan"), "full"),
     "tsan": Stage("threaded unit tests under TSan", lambda options: unit_tests.sanitized("tsan", options.full)),
-    "core-tsan": Stage("core system tests on the TSan node", lambda _: system_tests.sanitized_core("tsan")),
+    "core-tsan": Stage("core system tests on the TSan node", lambda _: system_tests.sanitized_core("tsan"), "full"),
     "fuzz": Stage("live fuzzing", lambda options: fuzzers.fuzz(options.fuzz_seconds)),
     "model": Stage("Spin model of write-commit quorum", lambda _: spin_model.run(), "all"),
     "mutations": Stage("assertions against broken rules", lambda _: mutations.run()),
