@@ -1,8 +1,20 @@
 #include "bus/api/topology.h"
 
+#include <algorithm>
 #include <cstddef>
 
 namespace skein::bus {
+
+const TopologyNode* Topology::Find(std::string_view id) const {
+  const auto found = std::ranges::find(nodes, id, &TopologyNode::id);
+  return found != nodes.end() ? &*found : nullptr;
+}
+
+const TopologyNode* Topology::LivePrimaryOf(std::string_view shard_id) const {
+  const auto found = std::ranges::find_if(
+      nodes, [&](const TopologyNode& node) { return node.primary && !node.fail && node.shard_id() == shard_id; });
+  return found != nodes.end() ? &*found : nullptr;
+}
 
 bool IsRefreshOf(const Topology& before, Topology next) {
   if (next.nodes.size() != before.nodes.size()) return false;

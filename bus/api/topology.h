@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -295,6 +296,12 @@ struct Topology {
 
   const TopologyNode& me() const { return nodes[0]; }
   bool Owns(uint16_t slot) const { return owner[slot] == 0; }
+  // These search all nodes, and return null if there is none.
+  const TopologyNode* Find(std::string_view id) const;
+  const TopologyNode* LivePrimaryOf(std::string_view shard_id) const;
+  NodeIndex IndexOf(const TopologyNode* node) const {
+    return node == nullptr ? kNobody : static_cast<NodeIndex>(node - nodes.data());
+  }
   bool operator==(const Topology&) const = default;
 };
 

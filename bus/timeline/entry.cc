@@ -56,8 +56,7 @@ Entry::Node Named(const TopologyNode& node) {
 }
 
 Entry::Node Named(const Topology& topology, const std::string& id) {
-  const auto found = std::ranges::find(topology.nodes, id, &TopologyNode::id);
-  if (found != topology.nodes.end()) return Named(*found);
+  if (const TopologyNode* const found = topology.Find(id)) return Named(*found);
   Entry::Node named;
   named.set_id(id);
   named.set_name(id.substr(0, 8));

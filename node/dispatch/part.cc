@@ -13,22 +13,22 @@ namespace skein::node {
 
 const char* Part::Load(ClientSession& s, Args words, uint32_t db, bool original, CommandInfos& infos,
                        const Config& config) {
-  const std::optional<std::vector<PartRequest::Piece>> pieces = PartRequest::ParsePieces(words);
-  if (!pieces.has_value()) return "ERR Another node has sent a malformed part";
+  const std::optional<std::vector<PartRequest::Piece>> parsed = PartRequest::ParsePieces(words);
+  if (!parsed.has_value()) return "ERR Another node has sent a malformed part";
   size_t bytes = 0;
   for (const std::string_view word : words) bytes += word.size();
   if (!s.Reserve(transaction.queued.buffer(), bytes)) return kOutOfMemory;
   transaction.db = db;
-  conditions.reserve(pieces->size());
+  pieces.reserve(parsed->size());
   std::vector<uint32_t> positions;
-  for (const auto& [argv, condition] : *pieces) {
+  for (const auto& [argv, condition, independent] : *parsed) {
     Prepared p{};
     Prepare(argv, original ? infos.FindOriginal(argv) : infos.Find(argv), /*authenticated=*/true, db, config,
             /*shards=*/1, &positions, &p);
     if (!p.recognized()) return "ERR unknown command on the node that owns the key: give all nodes the same commands";
     if (p.kind == Prepared::Kind::kCrossSlot) return kCrossSlot;
     transaction.queued.Add(p.info, argv, p.key_index, p.slot);
-    conditions.push_back(condition);
+    pieces.push_back({condition, independent});
   }
   return nullptr;
 }
@@ -76,16 +76,16 @@ std::span<const ShardWork> Part::DivideBySlot(const ShardWork& work) {
 }
 
 bool Part::MayBePrepared() const {
-  return std::ranges::all_of(transaction.queued.commands(), [](const QueuedCommands::Command& command) {
-    return command.key_index >= 0 && !command.info->script;
-  });
+  return covers_all() || std::ranges::all_of(transaction.queued.commands(), [](const QueuedCommands::Command& command) {
+           return command.key_index >= 0 && !command.info->script;
+         });
 }
 
 void Part::ForEachTestedKey(absl::FunctionRef<void(uint32_t, std::string_view, uint16_t)> fn) const {
   std::vector<uint32_t> positions;
-  for (size_t i = 0; i < conditions.size(); ++i) {
+  for (size_t i = 0; i < pieces.size(); ++i) {
     positions.clear();
-    if (conditions[i] != 0) FindKeys(*plan.calls[i].spec, plan.calls[i].argv, &positions);
+    if (pieces[i].condition != 0) FindKeys(*plan.calls[i].spec, plan.calls[i].argv, &positions);
     for (const uint32_t at : positions)
       fn(transaction.db, plan.calls[i].argv[at], transaction.queued.commands()[i].slot);
   }
@@ -104,11 +104,13 @@ std::string Part::PrepareNote(storage::PendingTransactions::Part head, const Sha
         ((call.spec->flags & kFlagWrite) != 0 ? written : read).push_back(call.argv[i]);
     }
   }
-  if (written.empty() && read.empty()) return "";
+  if (written.empty() && read.empty() && !covers_all()) return "";
+  const bool has_commands = &shards.OfSlot(covers_all() ? 0 : by_slot_.front().slot) == &host;
   std::deque<std::string> piece_heads;
-  for (size_t i = 0; i < plan.calls.size() && &shards.OfSlot(by_slot_.front().slot) == &host; ++i) {
+  for (size_t i = 0; i < plan.calls.size() && has_commands; ++i) {
     const auto& [spec, argv] = plan.calls[i];
-    commands.push_back(piece_heads.emplace_back(PartRequest::PieceHead({argv, conditions[i]})));
+    commands.push_back(
+        piece_heads.emplace_back(PartRequest::PieceHead({argv, pieces[i].condition, pieces[i].independent})));
     // A successor may have renamed the command.
     commands.emplace_back(spec->parent != nullptr ? spec->parent : spec->name);
     commands.insert(commands.end(), argv.begin() + 1, argv.end());

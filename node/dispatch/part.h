@@ -31,6 +31,10 @@ class Part {
   // Returns the work of each slot. It is valid while this object is.
   std::span<const ShardWork> DivideBySlot(const ShardWork& work);
 
+  // Whether it is one command on all keys, such as FLUSHDB.
+  bool covers_all() const {
+    return pieces.size() == 1 && transaction.queued.commands().front().spec->scope == Scope::kAllShards;
+  }
   // Whether it has only commands that can run later and on another node.
   bool MayBePrepared() const;
   // Visits the keys of the conditions.
@@ -42,7 +46,11 @@ class Part {
 
   Transaction transaction;
   Transactions::Plan plan;
-  std::vector<uint32_t> conditions;  // of each command
+  struct Piece {
+    uint32_t condition;
+    bool independent;
+  };
+  std::vector<Piece> pieces;  // for each command; see PartRequest::Piece
   std::set<uint32_t> skipped;
 
  private:

@@ -22,7 +22,7 @@ inline constexpr size_t kMostPreparedBytes = size_t{256} << 20;
 // The values are part of the protocol.
 enum class PartVerb : char {
   kRead = 'r',     // runs reads, unless their slots have changed since the stamp in `about`
-  kExec = 'x',     // runs a part by itself; with a SlotsDigest in `about`, only if the node serves those slots
+  kExec = 'x',     // runs a part by itself
   kPrepare = 'p',  // locks the keys and logs the commands; `about` is the decider's shard
   kDecide = 'd',   // runs the decider's part and logs the decision; `about` lists the participants' shards
   kToken = 't',    // only returns the stamp
@@ -37,9 +37,11 @@ enum class PartVerb : char {
 enum class PartStatus : char {
   kOk = 'K',
   kLocked = 'L',    // It would have had to wait.
+  kBusy = 'W',      // It has waited, but only for transactions that are making progress.
+  kMoving = 'M',    // Keys are moving, so the command needs locks. The IDs of the primaries that it omits follow.
   kOutdated = 'O',  // The stamp, the digest, or the token in the ID is not current.
   kChanged = 'C',   // A watched key has changed.
-  kLarge = 'B',     // The replies are large, and the request says that it can be divided.
+  kLarge = 'B',     // The replies to a batch of reads are large.
   kUnknown = 'U',   // There is no such part or decision.
 };
 
@@ -47,7 +49,8 @@ struct PartRequest {
   // One command, or the piece of a command that uses one slot.
   struct Piece {
     Args argv;
-    uint32_t condition = 0;  // If not 0, all pieces with this number run only if each of them would succeed.
+    uint32_t condition = 0;    // If not 0, all pieces with this number run only if each of them would succeed.
+    bool independent = false;  // It runs even if an earlier command of its part has lacked memory.
   };
 
   // Returns nullopt if the arguments are malformed. The result borrows from them.
@@ -62,10 +65,14 @@ struct PartRequest {
   PartVerb verb;
   std::string_view id = {}, about = {};
   std::string_view skipped = {};  // the numbers of the conditions that have failed, separated by commas; see Terms
+  // For a command on all keys: the SlotsDigest that the node must have, and the IDs of the primaries without slots that
+  // take part.
+  std::string_view coverage = {};
   int64_t patience_ms = 0;
-  bool waits = false;      // It may wait for locked keys, for up to `patience_ms`.
+  bool waits = false;      // It may wait for locked keys.
+  bool hurries = false;    // The transaction holds locks elsewhere, so it waits only for `patience_ms`.
   bool watched = false;    // The keys that the channel watches belong to the part.
-  bool divisible = false;  // See kLarge.
+  bool divisible = false;  // It belongs to a batch, which the entry divides after kLocked or kLarge.
   bool writes = false;     // The transaction has a write command, perhaps only in another part.
   Args words = {};
 };
@@ -75,7 +82,7 @@ struct PartRequest {
 std::string Terms(std::string_view skipped, int64_t time_ms);
 std::optional<int64_t> TimeInTerms(std::string_view terms);
 
-// Identifies the slots that a node owns.
+// Identifies the slots that a node owns. It begins and ends with a slash.
 std::string SlotsDigest(const bus::TopologyNode& node);
 
 // A stamp and a transaction's ID both begin with the decision token of a node, which has this size.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <functional>
 #include <map>
 #include <utility>
 #include <vector>
@@ -45,13 +46,20 @@ storage::UnixMillis TimeOfRun(storage::UnixMillis prepared, std::string_view ter
   return std::max(prepared - kStaleClockMs, std::min(TimeInTerms(terms).value_or(prepared), now_ms + kStaleClockMs));
 }
 
-PartStatus WriteStatusAlone(PartStatus status, ReplyWriter* reply) {
-  WritePartHead(status, 0, reply);
+PartStatus WriteStatusAlone(PartStatus status, ReplyWriter* reply, std::string_view terms = {}) {
+  WritePartHead(status, 0, reply, terms);
   reply->Array(0);
   return status;
 }
 
 bool LogsNote(PartVerb verb) { return verb == PartVerb::kPrepare || verb == PartVerb::kDecide; }
+
+// A unit serves blocked clients only at its end, but a pipeline must do so after each command. That makes no difference
+// if the slot's commands are all the same, such as pushes.
+bool MayPassBlockedClient(const ShardWork& work, const BlockedClients& blocked) {
+  return std::ranges::adjacent_find(work.queued, std::not_equal_to(), &QueuedCall::spec) != work.queued.end() &&
+         (blocked.MayHavePop(work.slot, std::nullopt) || blocked.MayNeedExclusive(work.slot, std::nullopt));
+}
 
 }  // namespace
 
@@ -87,7 +95,7 @@ Outcome PartRunner::Begin(ClientSession& s, Prepared& p, const PartRequest& requ
     part.transaction.watched_slots = s.transaction->watched_slots;
   }
   // The decision makes the other parts write, so whatever would refuse a script's write must refuse the decision.
-  if (request.writes) part.plan.flags |= kFlagWrite;
+  if (request.writes && request.verb == PartVerb::kDecide) part.plan.flags |= kFlagWrite;
   if (const char* const error = parts_.transactions->MakePlan(part.transaction, &part.plan)) return refuse(error);
   if (request.verb == PartVerb::kPrepare) {
     if (!part.MayBePrepared()) return refuse("ERR Another node has sent a part that cannot be prepared");
@@ -96,6 +104,7 @@ Outcome PartRunner::Begin(ClientSession& s, Prepared& p, const PartRequest& requ
       return refuse("TRYAGAIN This node does not know all shards of the transaction yet");
   }
   if (LogsNote(request.verb) && (part.plan.flags & kFlagWrite) == 0) part.plan.flags |= kFlagMayReplicate;
+  if (LogsNote(request.verb) && part.covers_all()) part.plan.reach = Reach::kAnyKey;
   const absl::Cleanup unlock = [this] { parts_.locks->UnlockLuaState(); };
   const std::optional<Outcome> stopped = parts_.transactions->Acquire(s, part.transaction, &part.plan, refuse);
   return stopped.has_value() ? *stopped : Admit(s, request, part);
@@ -117,17 +126,20 @@ Outcome PartRunner::Admit(ClientSession& s, const PartRequest& request, Part& pa
   const std::span<const ShardWork> by_slot = part.DivideBySlot(*work);
 
   PrefetchKeys(part);
-  PartStatus status = CheckEarly(request, by_slot);
+  std::string omitted;
+  PartStatus status = request.coverage.empty() ? PartStatus::kOk : CheckCoverage(request, &omitted);
+  if (status == PartStatus::kOk) status = CheckEarly(request, by_slot);
   ShardDone admitted{WorkResult::kNoRoom};
   if (status == PartStatus::kOk) admitted = parts_.executor->BeginUnit(*work, part.plan.hosts, reply.writer(), by_slot);
   if (admitted.how == WorkResult::kRefused) return end({admitted.point}, admitted.refusal);
   if (admitted.how == WorkResult::kNoRoom) {
     const int64_t now = parts_.loop->now_mono_ms();
     if (s.waiting_since_ms == 0) s.waiting_since_ms = now;
-    // A transaction that waits here may hold locks on other nodes.
-    const bool waits = request.waits && (!LogsNote(request.verb) || now - s.waiting_since_ms < request.patience_ms);
+    const bool waits = request.waits && (!request.hurries || now - s.waiting_since_ms < request.patience_ms);
     if (status == PartStatus::kOk && waits) return parts_.responder->Park(s, Park::kProgress);
-    WriteStatusAlone(status == PartStatus::kOk ? PartStatus::kLocked : status, reply.writer());
+    if (status == PartStatus::kOk || status == PartStatus::kLocked)
+      status = now > s.waiting_since_ms && HasOnlyLiveLocks(part) ? PartStatus::kBusy : PartStatus::kLocked;
+    WriteStatusAlone(status, reply.writer(), omitted);
     return end({});
   }
 
@@ -140,17 +152,48 @@ Outcome PartRunner::Admit(ClientSession& s, const PartRequest& request, Part& pa
   return end(points);
 }
 
+PartStatus PartRunner::CheckCoverage(const PartRequest& request, std::string* omitted) {
+  if (parts_.locks->held().size() != shards_.count()) return PartStatus::kOutdated;
+  for (ShardHost* const host : shards_.hosts()) {
+    const Routing& routing = *host->state().gate.routing;
+    const bus::Topology& topology = *routing.topology();
+    // The keys of a slot that has been given away are visible on both nodes for a moment.
+    if (routing.given().any() || !request.coverage.starts_with(SlotsDigest(topology.me())))
+      return PartStatus::kOutdated;
+    if (LogsNote(request.verb) && host->state().key_lock_waits.drains_any()) return PartStatus::kLocked;
+    bool moving = false;
+    for (const auto* const moves : {&topology.migrating, &topology.importing}) {
+      for (const bus::SlotMove& move : *moves) {
+        const bus::TopologyNode* const named = topology.Find(move.peer_id);
+        if (named == nullptr || named->shard_id() == topology.me().shard_id()) continue;
+        const bus::TopologyNode* const peer = topology.LivePrimaryOf(named->shard_id());
+        if (peer == nullptr) return PartStatus::kLocked;
+        moving = true;
+        if (peer->slot_count == 0 && request.coverage.find(peer->id()) == std::string_view::npos)
+          omitted->append(peer->id());
+      }
+    }
+    if (!omitted->empty() || (moving && request.verb == PartVerb::kExec)) return PartStatus::kMoving;
+  }
+  return PartStatus::kOk;
+}
+
+bool PartRunner::HasOnlyLiveLocks(const Part& part) const {
+  bool any = false, stuck = false;
+  for (const ShardHost* const host : part.plan.hosts) {
+    const PendingTransactions& table = host->shared_shard().transactions();
+    any = any || table.any_locks();
+    stuck = stuck || table.HasStuckPart(parts_.loop->now_unix_ms());
+  }
+  return any && !stuck;
+}
+
 PartStatus PartRunner::CheckEarly(const PartRequest& request, std::span<const ShardWork> by_slot) {
   if (request.verb == PartVerb::kDecide && !request.id.starts_with(Token())) return PartStatus::kOutdated;
-  if (request.verb == PartVerb::kExec && !request.about.empty()) {
-    if (parts_.locks->held().size() != shards_.count()) return PartStatus::kOutdated;
-    // The keys of a slot that has been given away are visible on both nodes for a moment.
-    const bool same = std::ranges::all_of(shards_.hosts(), [&](const ShardHost* host) {
-      const Routing& routing = *host->shared_state().gate.routing;
-      return routing.given().none() && SlotsDigest(routing.topology()->me()) == request.about;
-    });
-    return same ? PartStatus::kOk : PartStatus::kOutdated;
-  }
+  const auto passes = [this](const ShardWork& work) {
+    return MayPassBlockedClient(work, shards_.OfSlot(work.slot).blocked());
+  };
+  if (request.divisible && request.writes && std::ranges::any_of(by_slot, passes)) return PartStatus::kLocked;
   if (!LogsNote(request.verb)) return PartStatus::kOk;
   if (parts_.loop->now_mono_ms() < shards_.transactions_held_until_ms().load()) return PartStatus::kLocked;
   const bool locks = request.verb == PartVerb::kPrepare;
@@ -166,8 +209,8 @@ PartStatus PartRunner::CheckEarly(const PartRequest& request, std::span<const Sh
 }
 
 void PartRunner::PrefetchKeys(const Part& part) {
-  if (part.conditions.size() == 1 || parts_.locks->shared().active()) return;
-  for (size_t i = 0; i < part.conditions.size(); ++i) {
+  if (part.pieces.size() == 1 || parts_.locks->shared().active()) return;
+  for (size_t i = 0; i < part.pieces.size(); ++i) {
     const QueuedCommands::Command& command = part.transaction.queued.commands()[i];
     if (command.key_index < 0) continue;
     ShardHost& host = shards_.OfSlot(command.slot);
@@ -197,7 +240,7 @@ PartStatus PartRunner::RunAdmitted(ClientSession& s, const PartRequest& request,
   std::string terms;
   if (request.verb == PartVerb::kDecide) terms = Terms(part.SkippedText(), now_ms);
   if (const std::optional<int64_t> expiry = prepares ? FirstExpiry(part) : std::nullopt) terms = Terms("", *expiry);
-  WritePartHead(PartStatus::kOk, prepares ? 0 : part.conditions.size(), reply, terms);
+  WritePartHead(PartStatus::kOk, prepares ? 0 : part.pieces.size(), reply, terms);
   reply->Raw(failures.view());
   if (prepares) {
     const PendingTransactions::Part head{
@@ -213,7 +256,7 @@ PartStatus PartRunner::RunAdmitted(ClientSession& s, const PartRequest& request,
     part.plan.hosts.front()->shard()->RecordTransactionNote(
         PendingTransactions::DecideNote({request.id, request.about, terms}));
   }
-  if (RunPieces(s, s.caller(), part, request.divisible ? kMostDivisibleReplyBytes : SIZE_MAX, reply))
+  if (RunPieces(s, s.caller(), part, request.divisible && !request.writes ? kMostDivisibleReplyBytes : SIZE_MAX, reply))
     return PartStatus::kOk;
   reply->buffer()->Truncate(start);
   return WriteStatusAlone(PartStatus::kLarge, reply);
@@ -226,6 +269,12 @@ std::optional<int64_t> PartRunner::FirstExpiry(const Part& part) {
         parts_.locks->ShardOf(shards_.OfSlot(slot))->Find(db, storage::Key(name, slot), storage::Shard::Touch::kNo);
     if (entry != nullptr && entry->has_expiry()) first = std::min(first.value_or(INT64_MAX), entry->expire_at());
   });
+  for (const uint16_t slot : part.transaction.watched_slots) {
+    ShardHost& host = shards_.OfSlot(slot);
+    const std::optional<int64_t> expiry =
+        host.watched().FirstExpiry(part.transaction.watch_id, parts_.locks->ShardOf(host));
+    if (expiry.has_value()) first = std::min(first.value_or(INT64_MAX), *expiry);
+  }
   return first;
 }
 
@@ -233,14 +282,14 @@ void PartRunner::TestConditions(ClientSession& s, Part& part, ReplyWriter* reply
   Caller caller = s.caller();
   caller.dry_run = true;
   std::map<uint32_t, Buffer> failures;
-  for (size_t i = 0; i < part.conditions.size(); ++i) {
-    if (part.conditions[i] == 0 || part.skipped.contains(part.conditions[i])) continue;
+  for (size_t i = 0; i < part.pieces.size(); ++i) {
+    if (part.pieces[i].condition == 0 || part.skipped.contains(part.pieces[i].condition)) continue;
     Buffer result;
     ReplyWriter writer(&result, s.st.resp);
     parts_.transactions->RunCommand(s, caller, part.transaction.queued.commands()[i], part.plan.calls[i].argv, &writer);
     if (result.view() == "+OK\r\n" || result.view() == ":1\r\n") continue;
-    part.skipped.insert(part.conditions[i]);
-    failures[part.conditions[i]] = std::move(result);
+    part.skipped.insert(part.pieces[i].condition);
+    failures[part.pieces[i].condition] = std::move(result);
   }
   reply->Array(2 * failures.size());
   for (const auto& [condition, result] : failures) {
@@ -252,11 +301,14 @@ void PartRunner::TestConditions(ClientSession& s, Part& part, ReplyWriter* reply
 bool PartRunner::RunPieces(ClientSession& s, const Caller& caller, const Part& part, size_t most_bytes,
                            ReplyWriter* reply) {
   const size_t start = reply->buffer()->size();
-  for (size_t i = 0; i < part.conditions.size(); ++i) {
-    if (part.skipped.contains(part.conditions[i])) {
+  for (size_t i = 0; i < part.pieces.size(); ++i) {
+    if (part.skipped.contains(part.pieces[i].condition)) {
       reply->Null();
     } else {
+      bool& lacks_memory = parts_.executor->unit().lacks_memory;
+      const bool lacked = part.pieces[i].independent && std::exchange(lacks_memory, false);
       parts_.transactions->RunCommand(s, caller, part.transaction.queued.commands()[i], part.plan.calls[i].argv, reply);
+      lacks_memory = lacks_memory || lacked;
     }
     if (!reply->overflowed() && reply->buffer()->size() - start > most_bytes) return false;
   }
@@ -356,7 +408,7 @@ LogPoints PartRunner::RunPrepared(ClientSession& s, const PartRequest& request, 
   // The commands may delete their keys if these have expired, which the locks would prevent.
   const std::string note = PendingTransactions::RunNote(request.id);
   for (ShardHost* const host : hosts) host->shard()->RecordTransactionNote(note);
-  WritePartHead(PartStatus::kOk, part.conditions.size(), reply);
+  WritePartHead(PartStatus::kOk, part.pieces.size(), reply);
   reply->Array(0);
   RunPieces(s, caller, part, SIZE_MAX, reply);
   LogPoints points = parts_.executor->EndUnit(work);

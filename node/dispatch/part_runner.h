@@ -37,13 +37,16 @@ class PartRunner {
   // ---- The requests that bring commands
   Outcome Begin(ClientSession& s, Prepared& p, const PartRequest& request);
   Outcome Admit(ClientSession& s, const PartRequest& request, Part& part);
-  // Why the request must not even wait for admission, or kOk.
+  // These return why the request must not even wait for admission, or kOk. `omitted` is for kMoving.
+  PartStatus CheckCoverage(const PartRequest& request, std::string* omitted);
   PartStatus CheckEarly(const PartRequest& request, std::span<const ShardWork> by_slot);
+  // Whether the part's storage shards have locks, and all of them belong to transactions that are still under way.
+  bool HasOnlyLiveLocks(const Part& part) const;
   void PrefetchKeys(const Part& part);
   // Writes the reply, except for its stamp. Returns the status in it.
   PartStatus RunAdmitted(ClientSession& s, const PartRequest& request, Part& part, std::span<const ShardWork> by_slot,
                          ReplyWriter* reply);
-  // The tests of a prepared part hold only until one of their keys expires.
+  // The conditions and watches of a prepared part hold only until one of their keys expires.
   std::optional<int64_t> FirstExpiry(const Part& part);
   // Writes the array of the conditions that fail, each with its reply, and adds them to `part.skipped`.
   void TestConditions(ClientSession& s, Part& part, ReplyWriter* reply);

@@ -176,6 +176,19 @@ bool Transactions::WatchedKeyChanged(const Transaction& t) {
   });
 }
 
+bool Transactions::WatchesLockedKey(const Transaction& t) {
+  bool locked = false;
+  for (const uint16_t slot : t.watched_slots) {
+    ShardHost& host = shards_.OfSlot(slot);
+    const storage::PendingTransactions& parts = host.shared_shard().transactions();
+    if (!parts.any_locks()) continue;
+    host.watched().ForEachKey(t.watch_id, [&](std::string_view name, uint16_t) {
+      locked = locked || parts.KeyLockedSince(name, /*write=*/false).has_value();
+    });
+  }
+  return locked;
+}
+
 // ---- Queuing
 
 Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
@@ -240,8 +253,6 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
   };
   bool all_shards = false, migrates = false, may_cross = false, has_plain_script = false;
   plan->keeps_to_slots = locks_->shared().enabled() && !plan->several_slots;
-  // A watched key is in the same slot. It must not count as unchanged while a transaction is about to change it.
-  if (t.watch_id != 0 && !plan->several_slots) plan->reach = Reach::kSlot;
   keys_->Clear();
   for (const QueuedCommands::Command& c : t.queued.commands()) {
     const CommandSpec& spec = *c.spec;
@@ -389,7 +400,9 @@ std::optional<ShardWork> Transactions::WorkOf(const CommandSpec& exec, Args argv
 Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& plan) {
   const Caller caller = s.caller();
   Responder::Reply reply(responder_, s, caller);
-  const std::optional<ShardWork> work = WorkOf(p.spec(), argv, caller, plan, reply.writer());
+  std::optional<ShardWork> work = WorkOf(p.spec(), argv, caller, plan, reply.writer());
+  // A watched key is in the same slot. It must not count as unchanged while a transaction is about to change it.
+  if (work.has_value() && WatchesLockedKey(*s.transaction)) work->reach = std::max(work->reach, Reach::kSlot);
   const ShardDone admitted = work.has_value() ? executor_->BeginUnit(*work, plan.hosts, reply.writer())
                                               : ShardDone{WorkResult::kRefused, RefusalKind::kReroute};
   if (admitted.how == WorkResult::kNoRoom) return responder_->Park(s, Park::kProgress);

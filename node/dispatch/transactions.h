@@ -78,6 +78,8 @@ class Transactions {
  private:
   Transaction& Of(ClientSession& s);
   Outcome Watch(ClientSession& s, Prepared& p, Args argv);
+  // Whether a transaction that spans shards is about to change a watched key.
+  bool WatchesLockedKey(const Transaction& t);
   Outcome Exec(ClientSession& s, Prepared& p, Args argv);
   // Adds the keys of a queued command to KeyLocks. Returns false if it needs exclusive locks.
   bool AddKeys(const QueuedCommands::Command& command, Args argv, const ScriptEngine::Traits& traits);

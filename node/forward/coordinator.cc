@@ -21,6 +21,8 @@ namespace {
 
 // An attempt holds its locks for about this long while it waits for another node. The time doubles when it runs out.
 constexpr int64_t kFirstPatienceMs = 250, kMostPatienceMs = 16'000;
+// A large part starts with more, because each attempt logs and replicates it.
+constexpr size_t kBytesPerPatientMs = size_t{32} << 10;
 // After this many reads whose slots had changed, the next one takes locks.
 constexpr uint32_t kMostOutdatedReads = 2;
 constexpr uint32_t kImmediateRetries = 2;
@@ -65,6 +67,8 @@ Coordinator::Result Coordinator::Advance() {
       break;
     }
     const Verdict verdict = TakeReplies();
+    if ((stage_ == Stage::kPrepare || stage_ == Stage::kDecide) && verdict <= Verdict::kBusy)
+      queued_ms_ += now_ms() - step_began_ms_;
     Next next;
     switch (stage_) {
       case Stage::kStart:
@@ -130,7 +134,7 @@ Coordinator::Next Coordinator::Start() {
   if (options_.watched && !queue_.watch_intact()) return Result::kChanged;
   Peers& peers = *context_.peers;
   operation_.ForgetFailures();
-  if (operation_.covers_shards()) operation_.CoverShards(peers.topology());
+  if (operation_.covers_shards()) included_primaries_ = operation_.CoverShards(peers.topology(), named_primaries_);
   const std::vector<std::string> watching = options_.watched ? queue_.WatchingNodes() : std::vector<std::string>();
   const auto is_replaced = [&](const std::string& id) {
     return peers.Find(id) == bus::kNobody || !peers.topology().nodes[peers.Find(id)].primary;
@@ -146,36 +150,33 @@ Coordinator::Next Coordinator::Start() {
   const auto publishes = [this](uint32_t piece) { return operation_.pieces()[piece].command->publishes; };
   if (std::ranges::any_of(decider.pieces, publishes) && !queue_.MayPublishOn(decider.node)) return Result::kWaiting;
 
-  const bool divisible = options_.divisible && operation_.only_reads();
   if (operation_.covers_shards()) {
     if (peers.topology().slots_assigned != bus::kSlots) {
       error_ = "-CLUSTERDOWN Hash slot not served\r\n";
       return Retry(Verdict::kUnavailable);
     }
-    // If each owner has the slots that this node expects, every slot counts once.
+    // If each owner has the slots that this node expects, every slot is covered once.
+    for (NodePart& part : parts) part.coverage = SlotsDigest(peers.topology().nodes[part.node]) + included_primaries_;
+  }
+  if (parts.size() == 1 || (operation_.covers_shards() && operation_.only_reads() && !keys_move_)) {
     for (size_t i = 0; i < parts.size(); ++i) {
-      Add(i, parts[i].node_id,
-          {.verb = PartVerb::kExec, .about = SlotsDigest(peers.topology().nodes[parts[i].node]), .waits = true});
+      Add(i, parts[i].node_id, {.verb = PartVerb::kExec, .waits = true, .watched = options_.watched});
     }
     return Submit(Stage::kExec);
   }
-  if (parts.size() == 1) {
-    Add(0, decider.node_id,
-        {.verb = PartVerb::kExec, .waits = true, .watched = options_.watched, .divisible = divisible});
-    return Submit(Stage::kExec);
-  }
-  if (operation_.only_reads() && !options_.watched && outdated_reads_ < kMostOutdatedReads) {
+  if (operation_.only_reads() && !options_.watched && !keys_move_ && outdated_reads_ < kMostOutdatedReads) {
     has_stamps_ = true;
     for (size_t i = 0; i < parts.size(); ++i) {
       const std::string& stamp = peers.LinkTo(parts[i].node)->stamp();
       has_stamps_ = has_stamps_ && !stamp.empty();
-      Add(i, parts[i].node_id, {.verb = PartVerb::kRead, .about = stamp, .waits = true, .divisible = divisible});
+      Add(i, parts[i].node_id, {.verb = PartVerb::kRead, .about = stamp, .waits = true});
     }
     return Submit(Stage::kRead);
   }
   for (const NodePart& part : parts.first(parts.size() - 1)) {
     size_t bytes = 0;
     for (const uint32_t piece : part.pieces) bytes += RoomForCommand(operation_.WordsOf(operation_.pieces()[piece]));
+    patience_ms_ = std::max(patience_ms_, static_cast<int64_t>(bytes / kBytesPerPatientMs));
     if (bytes <= kMostPreparedBytes) continue;
     error_ = fmt::format("-ERR A request that spans shards can send at most {} MiB to one shard: divide it\r\n",
                          kMostPreparedBytes >> 20);
@@ -188,6 +189,7 @@ Coordinator::Next Coordinator::Start() {
   }
   id_ = NewTransactionId(stamp, operation_.only_reads() ? 0 : parts.size());
   prepared_ = 0;
+  attempt_began_ms_ = now_ms();
   decide_before_ms_ = INT64_MAX;
   return Prepare();
 }
@@ -196,6 +198,7 @@ Coordinator::Next Coordinator::Start() {
 Coordinator::Next Coordinator::Prepare() {
   const std::span<NodePart> parts = layout_.parts();
   const bool waits = !options_.divisible && (failures_ != 0 || options_.watched || parts.size() == 2);
+  const bool hurries = !waits || prepared_ != 0;
   for (const size_t end = waits ? prepared_ + 1 : parts.size() - 1; prepared_ < end; ++prepared_) {
     parts[prepared_].may_hold = true;
     Add(prepared_, parts[prepared_].node_id,
@@ -204,9 +207,10 @@ Coordinator::Next Coordinator::Prepare() {
          .about = parts.back().shard_id,
          .patience_ms = patience_ms_,
          .waits = waits,
+         .hurries = hurries,
          .watched = parts[prepared_].watches});
   }
-  return Submit(Stage::kPrepare);
+  return Submit(Stage::kPrepare, hurries);
 }
 
 Coordinator::Next Coordinator::Decide() {
@@ -215,7 +219,6 @@ Coordinator::Next Coordinator::Decide() {
   std::string participants;
   for (const NodePart& part : parts.first(parts.size() - 1))
     participants.append(participants.empty() ? "" : ",").append(part.shard_id);
-  const auto writes = [](const Operation::Piece& piece) { return (piece.command->spec->flags & kFlagWrite) != 0; };
   Add(parts.size() - 1, parts.back().node_id,
       {.verb = PartVerb::kDecide,
        .id = id_,
@@ -223,8 +226,8 @@ Coordinator::Next Coordinator::Decide() {
        .skipped = Terms(operation_.Skipped(), decide_before_ms_),
        .patience_ms = patience_ms_,
        .waits = layout_.in_order() && !options_.divisible,
-       .watched = parts.back().watches,
-       .writes = std::ranges::any_of(operation_.pieces(), writes)});
+       .hurries = true,
+       .watched = parts.back().watches});
   return Submit(Stage::kDecide);
 }
 
@@ -240,7 +243,7 @@ Coordinator::Next Coordinator::Abort(Verdict why) {
   for (size_t i = 0; i < parts.size(); ++i) {
     if (std::exchange(parts[i].may_hold, false)) Add(i, PrimaryIdOf(parts[i]), {.verb = PartVerb::kAbort, .id = id_});
   }
-  return asked_.empty() ? Retry(why) : Submit(Stage::kAbort);
+  return asked_.empty() ? Retry(why) : Submit(Stage::kAbort, /*hurries=*/true);
 }
 
 Coordinator::Next Coordinator::Run() {
@@ -258,6 +261,9 @@ Coordinator::Next Coordinator::Retry(Verdict why) {
   if (why == Verdict::kChanged) return Result::kChanged;
   if (options_.divisible && (why != Verdict::kOutdated || failures_ != 0)) return Result::kDivide;
   if (why == Verdict::kRefused) return Result::kRefused;
+  // A participant that has waited for twice the patience makes the decider refuse the ID.
+  const bool too_slow = why == Verdict::kOutdated && prepared_ != 0 && now_ms() - attempt_began_ms_ > patience_ms_;
+  if (why == Verdict::kBusy || too_slow) patience_ms_ = std::min(2 * patience_ms_, kMostPatienceMs);
   if (why != Verdict::kRedirected && why != Verdict::kUnavailable)
     error_ = "-TRYAGAIN The keys are locked by other transactions, or are being moved\r\n";
   const int64_t long_ago = now_ms() - ForwardTimeoutMs(context_.loop->config());
@@ -267,7 +273,7 @@ Coordinator::Next Coordinator::Retry(Verdict why) {
       why == Verdict::kUnavailable && (std::ranges::any_of(layout_.parts(), is_down) ||
                                        (error_.starts_with("-CLUSTERDOWN") &&
                                         (peers.ClusterDownSince(long_ago) || peers.DownSince(bus::kNobody, long_ago))));
-  if (hopeless || queue_.IsWaitOver(began_ms_)) return Result::kTimedOut;
+  if (hopeless || IsWaitOver()) return Result::kTimedOut;
   ++context_.loop->stats().proxy_retries;
   // The node that a redirection has named may have failed, or may not have learned of the change yet.
   if (why == Verdict::kUnavailable) layout_.ForgetRedirections();
@@ -300,6 +306,7 @@ Coordinator::Next Coordinator::OnExec(Verdict verdict) {
 
 Coordinator::Next Coordinator::OnPrepare(Verdict verdict) {
   if (verdict != Verdict::kOk) return Abort(verdict == Verdict::kInDoubt ? Verdict::kUnavailable : verdict);
+  if (queue_.MustStopWaiting(began_ms_)) return Abort(Verdict::kLocked);
   return prepared_ + 1 < layout_.parts().size() ? Prepare() : Decide();
 }
 
@@ -314,7 +321,7 @@ Coordinator::Next Coordinator::OnDecide(Verdict verdict) {
 
 Coordinator::Next Coordinator::OnRun(Verdict verdict) {
   if (std::ranges::all_of(layout_.parts(), &NodePart::done)) return Result::kDone;
-  if (verdict != Verdict::kChanged && !queue_.IsWaitOver(began_ms_)) {
+  if (verdict != Verdict::kChanged && !IsWaitOver()) {
     ++failures_;
     return Rest(Stage::kRunAgain);
   }
@@ -339,6 +346,10 @@ void Coordinator::Add(size_t index, const std::string& node_id, PartRequest requ
     if (piece.command->script != nullptr) scripts.push_back(piece.command->script);
   }
   request.words = words;
+  if (has_pieces) request.coverage = part.coverage;
+  // Only a part without effects can be abandoned with kLarge.
+  request.writes = operation_.writes();
+  request.divisible = options_.divisible && (operation_.only_reads() || operation_.writes());
   std::string head;
   RequestPart& step = queue_.AddPart(request.Encode(&head));
   step.kind = RequestPart::Kind::kStep;
@@ -350,10 +361,10 @@ void Coordinator::Add(size_t index, const std::string& node_id, PartRequest requ
   asked_.push_back(index);
 }
 
-Coordinator::Next Coordinator::Submit(Stage stage) {
+Coordinator::Next Coordinator::Submit(Stage stage, bool hurries) {
   stage_ = stage;
-  // Any other step either holds no locks elsewhere, or cannot be taken back.
-  deadline_ms_ = stage == Stage::kPrepare || stage == Stage::kAbort ? now_ms() + patience_ms_ * 3 / 2 : 0;
+  step_began_ms_ = now_ms();
+  deadline_ms_ = hurries ? now_ms() + patience_ms_ * 3 / 2 : 0;
   queue_.SubmitSteps();
   return std::nullopt;
 }
@@ -400,7 +411,7 @@ Coordinator::Verdict Coordinator::TakeReply(NodePart& part, StepReply reply) {
   const std::string_view stamp = TakeBulkReply(&rest);
   const bus::NodeIndex node = context_.peers->Find(reply.node_id);
   if (OutboundLink* const link = node != bus::kNobody ? context_.peers->LinkTo(node) : nullptr) link->set_stamp(stamp);
-  const std::string_view terms = status == PartStatus::kOk ? status_line.substr(2, status_line.size() - 4) : "";
+  const std::string_view terms = status_line.size() > 4 ? status_line.substr(2, status_line.size() - 4) : "";
   if (stage_ == Stage::kDecide) terms_ = terms;
   if (stage_ == Stage::kPrepare)
     decide_before_ms_ = std::min(decide_before_ms_, TimeInTerms(terms).value_or(INT64_MAX));
@@ -415,6 +426,12 @@ Coordinator::Verdict Coordinator::TakeReply(NodePart& part, StepReply reply) {
       return Verdict::kLarge;
     case PartStatus::kLocked:
       return Verdict::kLocked;
+    case PartStatus::kBusy:
+      return Verdict::kBusy;
+    case PartStatus::kMoving:
+      keys_move_ = true;
+      if (named_primaries_.find(terms) == std::string::npos) named_primaries_ += terms;
+      return Verdict::kMoving;
     default:
       return Verdict::kChanged;  // For kRun, the part has run without this node, so no attempt can get its replies.
   }

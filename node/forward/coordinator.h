@@ -52,7 +52,9 @@ class Coordinator {
   enum class Verdict : uint8_t {
     kOk,
     kOutdated,
+    kBusy,
     kLocked,
+    kMoving,
     kLarge,
     kRedirected,
     kUnavailable,
@@ -81,11 +83,13 @@ class Coordinator {
 
   // Adds the request to the next step. It goes to `node_id`.
   void Add(size_t part, const std::string& node_id, PartRequest request);
-  Next Submit(Stage stage);
+  // A step `hurries` if it can be taken back, and other nodes may hold locks meanwhile. It then has a deadline.
+  Next Submit(Stage stage, bool hurries = false);
   Verdict TakeReplies();
   Verdict TakeReply(NodePart& part, StepReply reply);
   // Returns false, and sets the error, if a node of the layout cannot be reached yet.
   bool AllLinked();
+  bool IsWaitOver() const { return queue_.IsWaitOver(began_ms_ + queued_ms_) || queue_.MustStopWaiting(began_ms_); }
   std::string PrimaryIdOf(const NodePart& part) const;
   int64_t now_ms() const { return context_.loop->now_mono_ms(); }
 
@@ -101,6 +105,8 @@ class Coordinator {
   std::vector<size_t> asked_;  // the parts of the current step
   int64_t deadline_ms_ = 0;    // at which the step is abandoned; 0: never
   int64_t resume_ms_ = 0;      // before which no step begins
+  int64_t attempt_began_ms_ = 0, step_began_ms_ = 0;
+  int64_t queued_ms_ = 0;  // the time spent behind other transactions, which does not count as an outage
   int64_t patience_ms_;
   std::string id_, error_;
   std::string terms_;                     // of the decision
@@ -109,6 +115,10 @@ class Coordinator {
   Verdict abort_reason_ = Verdict::kOk;
   uint32_t failures_ = 0, outdated_reads_ = 0;
   bool has_stamps_ = false;  // Every part of the current read has carried a stamp.
+  // For a command on all keys: whether an owner has an open slot, the IDs of the primaries without slots that owners
+  // have named, and those of them that are in the layout.
+  bool keys_move_ = false;
+  std::string named_primaries_, included_primaries_;
 };
 
 }  // namespace skein::node

@@ -6,7 +6,8 @@
 
 namespace skein::node {
 
-Operation::Operation(const CommandList& list, std::span<const ListedCommand> commands) : commands_(commands) {
+Operation::Operation(const CommandList& list, std::span<const ListedCommand> commands, bool pipelined)
+    : commands_(commands), pipelined_(pipelined) {
   merges_.reserve(commands.size());
   pieces_.reserve(commands.size());
   std::vector<std::string_view> argv;
@@ -15,6 +16,7 @@ Operation::Operation(const CommandList& list, std::span<const ListedCommand> com
   words_.reserve(kUsualWords);
   for (const ListedCommand& command : commands) {
     only_reads_ = only_reads_ && !command.write && !command.stays;
+    writes_ = writes_ || (command.spec->flags & kFlagWrite) != 0;
     ReplyPlan::Command& merge = merges_.emplace_back();
     merge.merge = command.merge;
     argv.clear();
@@ -36,21 +38,27 @@ Operation::Operation(const CommandList& list, std::span<const ListedCommand> com
   }
 }
 
-void Operation::CoverShards(const bus::Topology& topology) {
+std::string Operation::CoverShards(const bus::Topology& topology, std::string_view others) {
   const Piece first = pieces_.front();
   pieces_.resize(1);
   merges_.front().parts.clear();
-  for (const bus::TopologyNode& node : topology.nodes) {
-    if (node.slots.empty()) continue;
+  std::string included;
+  for (size_t i = 0; i < topology.nodes.size(); ++i) {
+    const bus::TopologyNode& node = topology.nodes[i];
+    if (node.slots.empty() && (!node.primary || node.fail || others.find(node.id()) == std::string_view::npos))
+      continue;
+    if (node.slots.empty()) included += node.id();
     const auto number = static_cast<uint32_t>(merges_.front().parts.size());
-    (number == 0 ? pieces_.front() : pieces_.emplace_back(first)).slot = node.slots.front().first;
+    (number == 0 ? pieces_.front() : pieces_.emplace_back(first)).node = static_cast<bus::NodeIndex>(i);
     merges_.front().parts.push_back(number);
   }
+  return included;
 }
 
 uint32_t Operation::AddPiece(const ListedCommand& command, uint16_t slot, Args argv) {
   const size_t begin = words_.size();
-  words_.push_back(own_words_.emplace_back(PartRequest::PieceHead({argv, ConditionOf(command)})));
+  words_.push_back(
+      own_words_.emplace_back(PartRequest::PieceHead({argv, ConditionOf(command), pipelined_ || command.split})));
   words_.insert(words_.end(), argv.begin(), argv.end());
   pieces_.push_back({&command, slot, begin, words_.size()});
   return static_cast<uint32_t>(pieces_.size() - 1);

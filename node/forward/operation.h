@@ -25,15 +25,16 @@ class Operation {
     uint16_t slot;      // kNoSlot: any node can run it
     size_t begin, end;  // the range of its head and its arguments in `words_`
     std::string_view reply = {};
+    bus::NodeIndex node = bus::kNobody;  // if CoverShards has chosen one
   };
 
-  // `commands` belong to `list`, which must outlive this object.
-  Operation(const CommandList& list, std::span<const ListedCommand> commands);
+  // `commands` belong to `list`, which must outlive this object. `pipelined`: they are not a client's transaction.
+  Operation(const CommandList& list, std::span<const ListedCommand> commands, bool pipelined);
 
   // Whether it is one command on all keys, such as DBSIZE. It then gets its pieces from CoverShards, one for each
-  // owner.
+  // owner, and one for each node whose ID is in `others`. That returns the IDs of those nodes.
   bool covers_shards() const { return commands_.size() == 1 && commands_.front().spec->scope == Scope::kAllShards; }
-  void CoverShards(const bus::Topology& topology);
+  std::string CoverShards(const bus::Topology& topology, std::string_view others);
 
   std::span<Piece> pieces() { return pieces_; }
   // The piece as PartRequest::words has it.
@@ -41,6 +42,8 @@ class Operation {
   size_t size() const { return commands_.size(); }
   // Whether running it twice is harmless, and it uses only the slots of its keys.
   bool only_reads() const { return only_reads_; }
+  // Whether it has a write command.
+  bool writes() const { return writes_; }
 
   // ---- Conditions
   // Consumes an owner's array of the conditions that have failed.
@@ -59,12 +62,13 @@ class Operation {
   }
 
   const std::span<const ListedCommand> commands_;
+  const bool pipelined_;
   std::vector<ReplyPlan::Command> merges_;  // for each command; its parts are pieces
   std::vector<Piece> pieces_;
   std::vector<std::string_view> words_;
   std::deque<std::string> own_words_;         // the words that are not in the list
   std::map<uint32_t, std::string> failures_;  // the reply of each condition that has failed
-  bool only_reads_ = true;
+  bool only_reads_ = true, writes_ = false;
 };
 
 }  // namespace skein::node

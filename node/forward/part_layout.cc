@@ -4,14 +4,6 @@
 #include <utility>
 
 namespace skein::node {
-namespace {
-
-bus::NodeIndex IndexOfNode(const bus::Topology& topology, const std::string& id) {
-  const auto found = std::ranges::find(topology.nodes, id, &bus::TopologyNode::id);
-  return found == topology.nodes.end() ? bus::kNobody : static_cast<bus::NodeIndex>(found - topology.nodes.begin());
-}
-
-}  // namespace
 
 NodePart& PartLayout::PartOf(const bus::Topology& topology, bus::NodeIndex node) {
   const auto found = std::ranges::find(parts_, node, &NodePart::node);
@@ -29,13 +21,13 @@ const char* PartLayout::Assign(Operation& operation, const bus::Topology& topolo
   for (uint32_t i = 0; i < operation.pieces().size(); ++i) {
     const Operation::Piece& piece = operation.pieces()[i];
     if (piece.slot == storage::kNoSlot) {
-      keyless.push_back(i);
+      (piece.node == bus::kNobody ? keyless : PartOf(topology, piece.node).pieces).push_back(i);
       continue;
     }
     const auto redirection = redirections_.find(piece.slot);
     const bool redirected = redirection != redirections_.end();
     const bus::NodeIndex node =
-        redirected ? IndexOfNode(topology, redirection->second.node_id) : topology.owner[piece.slot];
+        redirected ? topology.IndexOf(topology.Find(redirection->second.node_id)) : topology.owner[piece.slot];
     if (node == bus::kNobody) return kUnserved;
     NodePart& part = PartOf(topology, node);
     part.pieces.reserve(kUsualCount);
@@ -44,7 +36,7 @@ const char* PartLayout::Assign(Operation& operation, const bus::Topology& topolo
     part.decides = part.decides || piece.command->stays;
   }
   for (const std::string& id : watching) {
-    const bus::NodeIndex node = IndexOfNode(topology, id);
+    const bus::NodeIndex node = topology.IndexOf(topology.Find(id));
     if (node == bus::kNobody) return kUnserved;
     PartOf(topology, node).watches = true;
   }

@@ -19,10 +19,11 @@ struct NodePart {
   bus::NodeIndex node;  // valid only with the topology of the layout
   std::string node_id, shard_id;
   std::vector<uint32_t> pieces = {};
-  bool asking = false;    // It has a slot that the node is importing.
-  bool decides = false;   // It cannot be prepared.
-  bool watches = false;   // The client watches keys there.
-  bool may_hold = false;  // The node may have prepared it.
+  std::string coverage = {};  // see PartRequest
+  bool asking = false;        // It has a slot that the node is importing.
+  bool decides = false;       // It cannot be prepared.
+  bool watches = false;       // The client watches keys there.
+  bool may_hold = false;      // The node may have prepared it.
   bool done = false;
   Buffer reply = {};  // The replies of the pieces point into it.
 };

@@ -9,12 +9,26 @@
 #include "node/api/refusals.h"
 #include "node/catalog/catalog_service.h"
 #include "node/forward/peers.h"
+#include "node/shards/write_holds.h"
 #include "node/util/numbers.h"
 #include "node/util/words.h"
 
 namespace skein::node {
 
 std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::string_view input) {
+  if (queue_.in_doubt()) [[unlikely]] {
+    if (spanning_ != nullptr || !queue_.empty()) return Await(/*until_empty=*/true);
+    queue_.set_in_doubt(rest_of_pipeline_ != 0);
+  }
+  const size_t size = p.end - p.begin;
+  const std::optional<Outcome> outcome = Dispatch(p, argv, input);
+  // What has arrived since the doubtful write is no part of its pipeline, unless that ended inside a command.
+  if (outcome != Outcome::kAgain)
+    rest_of_pipeline_ = (queue_.in_doubt() && size <= rest_of_pipeline_ ? rest_of_pipeline_ : input.size()) - size;
+  return outcome;
+}
+
+std::optional<Outcome> ProxyClient::Dispatch(const Prepared& p, Args argv, std::string_view input) {
   if (s_.unsent_bytes() > SessionLimits::kMinOutputMark && context_->connections->limits().Postpones(s_, input.size()))
       [[unlikely]] {
     context_->connections->Park(s_, Park::kOutput);
@@ -27,7 +41,10 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
   if (!p.recognized()) [[unlikely]] {
     inquiry_.reset();  // the client may have lost its login while it waited
     if (transaction_ != nullptr) transaction_->broken = true;
-    return queue_.empty() ? std::nullopt : std::optional(Await(/*until_empty=*/true));
+    if (!queue_.empty()) return Await(/*until_empty=*/true);
+    // The dispatcher replies that the transaction has been discarded.
+    if (p.info != nullptr && p.info->word == TransactionWord::kExec) Discard();
+    return std::nullopt;
   }
   const CommandSpec& spec = p.spec();
   const Routing& routing = context_->api->routing();
@@ -36,6 +53,11 @@ std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::s
     if (const uint32_t id = CurrentDatabaseId(routing.topology(), s_.st.db); id != s_.st.db) return Reselect(id);
   }
   const Command c = CommandOf(p, argv, input);
+  if (queue_.in_doubt() && (transaction_ != nullptr ? p.info->word == TransactionWord::kExec : c.writes()))
+      [[unlikely]] {
+    ++p.info->forwarded;
+    return Refuse(c, AfterDoubtfulWrite());
+  }
   const Route route = c.policy.route;
   const bool local = route == Route::kLocal || route == Route::kConnection || route == Route::kUnsubscribe;
   // QUIT and RESET are not queued.
@@ -271,8 +293,8 @@ Outcome ProxyClient::SendToAll(const Command& c) {
   const bool needs_keys = c.spec.scope == Scope::kAllShards;
   if (topology.slots_assigned == 0 || (needs_keys && topology.slots_assigned != bus::kSlots))
     return Refuse(c, "CLUSTERDOWN Not all hash slots are served: see CLUSTER DOCTOR on a node's ordinary port");
-  if (needs_keys && !HasEffect(c.spec) && c.policy.merge != Merge::kFirst && context_->peers->all_run_parts())
-    return BeginBatch(c);
+  const bool on_all_keys = needs_keys && (ChangesAllSlots(c.spec) || c.policy.merge != Merge::kFirst);
+  if (on_all_keys && context_->peers->all_run_parts()) return BeginBatch(c);
   auto plan = std::make_unique<ReplyPlan>();
   plan->write = (c.spec.flags & kFlagWrite) != 0;
   plan->commands.emplace_back().merge = c.policy.merge;
@@ -314,7 +336,7 @@ Outcome ProxyClient::SendWait(const Command& c) {
 
 bool ProxyClient::movable() const {
   return queue_.empty() && spanning_ == nullptr && transaction_ == nullptr && !watching() && !watch_refused_ &&
-         inquiry_ == nullptr && remotes_ == nullptr && queue_.tracking() == nullptr;
+         inquiry_ == nullptr && remotes_ == nullptr && queue_.tracking() == nullptr && !queue_.in_doubt();
 }
 
 size_t ProxyClient::memory() const {

@@ -58,6 +58,8 @@ class ProxyClient final : public ScheduledRelay {
     Args argv;
     std::string_view text;
     CommandPolicy policy;
+
+    bool writes() const { return HasEffect(spec) && (spec.scope != Scope::kSession || p.info->publishes); }
   };
 
   struct Inspection {
@@ -65,6 +67,7 @@ class ProxyClient final : public ScheduledRelay {
     std::shared_ptr<Script> script = nullptr;  // of an EVALSHA, if it is known
   };
 
+  std::optional<Outcome> Dispatch(const Prepared& p, Args argv, std::string_view input);
   Command CommandOf(const Prepared& p, Args argv, std::string_view input) const;
   // Switches the client to the new ID of its selected database, which has become whole or sharded.
   Outcome Reselect(uint32_t id);
@@ -126,11 +129,13 @@ class ProxyClient final : public ScheduledRelay {
   std::shared_ptr<Inquiry> inquiry_;  // the next command waits for it
   std::unique_ptr<ProxyTransaction> transaction_;
   SlotSpan watched_;
+  SlotSpan watched_placements_;                // of the databases of the watched keys, if there are any
   std::unique_ptr<SpanningRequest> spanning_;  // later commands join it or wait for it
   // WATCH was refused. The next EXEC fails, because the client may not have read the error.
   bool watch_refused_ = false;
   std::unique_ptr<RemoteSubscribers> remotes_;  // null until the client first needs one
   bool prunes_remotes_ = false;
+  size_t rest_of_pipeline_ = 0;  // the bytes of input that arrived together with the commands so far
 };
 
 }  // namespace skein::node

@@ -23,6 +23,12 @@ constexpr char kScriptsCrossSlot[] =
 constexpr char kConditionCrossSlot[] =
     "CROSSSLOT A conditional command on several slots cannot follow a script, or a write to one of its keys, in the "
     "same transaction: put it first, or give its keys a common hash tag";
+constexpr char kWatchCrossesDatabases[] =
+    "CROSSSLOT A whole database cannot share a transaction with keys that are watched in another database: send SELECT "
+    "before WATCH";
+
+// It is the same for databases that give each key the same slot. A prepared part relies on that to lock watched keys.
+uint16_t PlacementOf(uint32_t db) { return storage::IsWhole(db) ? storage::WholeSlot(db) + 1 : 0; }
 
 }  // namespace
 
@@ -69,6 +75,7 @@ Outcome ProxyClient::Watch(const Command& c) {
   }
   if (all.several && !context_->peers->all_run_parts()) return Refuse(c, kProxyCrossSlot);
   if (!queue_.empty()) return Await(/*until_empty=*/true);
+  watched_placements_ = (watching() ? watched_placements_ : SlotSpan()).With(PlacementOf(s_.st.db));
   watched_ = all;
   const auto watch = [](RequestPart& part, uint16_t slot) {
     part.kind = RequestPart::Kind::kWatch;
@@ -106,8 +113,9 @@ std::string ProxyClient::CheckQueued(const Command& c) const {
 }
 
 const char* ProxyClient::CheckSpanning(const Command& c, const ListedCommand& listed) const {
-  const ProxyTransaction& t = *transaction_;
+  ProxyTransaction& t = *transaction_;
   if (t.selects || IsCommand(c.spec, "select")) return kProxyCrossSlot;
+  if (watching() && watched_placements_.With(PlacementOf(t.db)).several) return kWatchCrossesDatabases;
   if (listed.conditional && t.MayChangeKeysOf(c.spec, c.argv)) return kConditionCrossSlot;
   const bool scripts_cross = (listed.stays ? t.staying.With(listed.slot) : t.staying).several;
   if (!scripts_cross && context_->peers->all_run_parts()) return nullptr;

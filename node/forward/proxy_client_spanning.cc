@@ -31,8 +31,7 @@ std::string ProxyClient::CheckSplit(const Command& c) const {
 }
 
 ListedCommand ProxyClient::Listed(const Command& c) const {
-  ListedCommand listed{.spec = &c.spec,
-                       .write = HasEffect(c.spec) && (c.spec.scope != Scope::kSession || c.p.info->publishes)};
+  ListedCommand listed{.spec = &c.spec, .write = c.writes()};
   if (c.p.kind == Prepared::Kind::kCrossSlot || c.policy.route == Route::kAllShards) listed.merge = c.policy.merge;
   if (c.p.kind == Prepared::Kind::kCrossSlot) {
     listed.split = true;

@@ -1,25 +1,25 @@
 #include "node/forward/proxy_transaction.h"
 
-#include <algorithm>
+#include <functional>
 #include <utility>
 #include <vector>
 
-#include "absl/container/flat_hash_set.h"
-
 namespace skein::node {
 
-bool ProxyTransaction::MayChangeKeysOf(const CommandSpec& spec, Args argv) const {
-  absl::flat_hash_set<std::string_view> keys;
-  ForEachKey(spec, argv, [&](uint32_t key, uint32_t) { keys.insert(argv[key]); });
+bool ProxyTransaction::MayChangeKeysOf(const CommandSpec& spec, Args argv) {
+  const std::hash<std::string_view> hash;
   std::vector<std::string_view> words;
-  return std::ranges::any_of(list.commands(), [&](const ListedCommand& command) {
-    if (!command.write || command.spec->scope == Scope::kSession) return false;
+  for (; examined_ < list.commands().size(); ++examined_) {
+    const ListedCommand& command = list.commands()[examined_];
+    if (!command.write || command.spec->scope == Scope::kSession) continue;
     words.clear();
     list.AppendWords(command, &words);
-    bool changes = RunsScript(*command.spec);
-    ForEachKey(*command.spec, words, [&](uint32_t key, uint32_t) { changes = changes || keys.contains(words[key]); });
-    return changes;
-  });
+    writes_any_ = writes_any_ || RunsScript(*command.spec);
+    ForEachKey(*command.spec, words, [&](uint32_t key, uint32_t) { written_.insert(hash(words[key])); });
+  }
+  bool changes = writes_any_;
+  ForEachKey(spec, argv, [&](uint32_t key, uint32_t) { changes = changes || written_.contains(hash(argv[key])); });
+  return changes;
 }
 
 void ProxyTransaction::Submit(std::string_view exec, bool watched, ClientSession& s, RequestQueue* queue) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/container/flat_hash_set.h"
 #include "node/forward/command_list.h"
 #include "node/forward/request_queue.h"
 
@@ -34,7 +35,7 @@ struct ProxyTransaction {
       : multi(multi_text), list(session, multi_text), slots(watched), db(session->st.db) {}
 
   // Whether a command in the list may change one of the keys of this split command.
-  bool MayChangeKeysOf(const CommandSpec& spec, Args argv) const;
+  bool MayChangeKeysOf(const CommandSpec& spec, Args argv);
   // Adds the only part of a transaction on one slot, and submits it.
   void Submit(std::string_view exec, bool watched, ClientSession& s, RequestQueue* queue);
 
@@ -45,6 +46,12 @@ struct ProxyTransaction {
   uint32_t db;           // the database in which the next command will run
   bool selects = false;  // the transaction contains a SELECT
   bool broken = false;   // a command was refused
+
+ private:
+  // What the first `examined_` commands may change. Only MayChangeKeysOf brings this up to date.
+  size_t examined_ = 0;
+  absl::flat_hash_set<size_t> written_;  // hashes of keys
+  bool writes_any_ = false;
 };
 
 }  // namespace skein::node

@@ -59,6 +59,10 @@ class RequestQueue {
   // Sends the parts that have been added, unless the client has been dropped because one did not fit in memory.
   void Submit(std::unique_ptr<ReplyPlan> plan = nullptr);
 
+  // Set when a write gets INDOUBT. The later writes of its pipeline may rely on it, so they must not run.
+  bool in_doubt() const { return in_doubt_; }
+  void set_in_doubt(bool yes) { in_doubt_ = yes; }
+
   // ---- Steps
   // While this is set, an empty queue schedules the session instead of resuming it, and is not idle.
   void set_coordinated(bool yes) { coordinated_ = yes; }
@@ -70,6 +74,8 @@ class RequestQueue {
   std::vector<StepReply> TakeStepReplies() { return std::exchange(step_replies_, {}); }
   // Whether a request that has found no node since this time should fail.
   bool IsWaitOver(int64_t since_ms) const;
+  // Whether a request of this age must not start any more, because its client has left or the node is stopping.
+  bool MustStopWaiting(int64_t since_ms) const;
   // The error for a request that has waited in vain. `last` is that of its last attempt, if it had one.
   static std::string FinalError(std::string_view last);
 
@@ -177,6 +183,7 @@ class RequestQueue {
   // ---- Failures (request_recovery.cc)
   // If the reply is a refusal, handles it and returns true.
   bool TakeRefusal(const Lane& lane, uint64_t number, std::string_view reply);
+  void NoteDoubt(const RequestPart& part) { in_doubt_ |= part.write && part.kind != RequestPart::Kind::kStep; }
   void OnEnd(Lane& lane, ChannelEnd end);
   // Answers the lost writes with INDOUBT, or sleeps until that is allowed.
   void SettleLostWrites();
@@ -215,6 +222,7 @@ class RequestQueue {
   std::unique_ptr<ProxyTracking> tracking_;
 
   bool coordinated_ = false, alone_ = false, awaits_empty_ = false, starved_ = false, counted_as_blocked_ = false;
+  bool in_doubt_ = false;
   std::function<void(std::string_view)> on_reply_;
 
   // The number of attempts since the last progress, and the times of the first and the last attempt.

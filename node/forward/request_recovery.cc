@@ -48,6 +48,7 @@ void RequestQueue::CountFailure(const RequestPart& part) {
 bool RequestQueue::TakeRefusal(const Lane& lane, uint64_t number, std::string_view reply) {
   RequestPart& part = at(number);
   std::string_view error = reply.substr(1, reply.size() - std::min<size_t>(reply.size(), 3)), advice = kRetryLater;
+  if (error.starts_with(kInDoubt)) NoteDoubt(part);
   if (reply.front() == kRefusalMark) {
     advice = error.substr(0, error.find(' '));
     error.remove_prefix(std::min(advice.size() + 1, error.size()));
@@ -56,6 +57,7 @@ bool RequestQueue::TakeRefusal(const Lane& lane, uint64_t number, std::string_vi
   } else if (part.preamble != 0 && part.write) {
     // To its owner, a transaction that reads and publishes is a read. But its messages have been sent.
     SetReply(part, ErrorReply(std::string(kInDoubt) + " the primary of its slot could not confirm the transaction"));
+    NoteDoubt(part);
     Finish(number, RequestPart::State::kFinished);
     CountFailure(at(number));
     return true;
@@ -109,6 +111,7 @@ void RequestQueue::SettleLostWrites() {
     --in_flight_;
     if (at(number).publishes) order_.OnAnswered();
     SetReply(at(number), ErrorReply(std::string(kInDoubt) + " the connection to the primary of its slot was lost"));
+    NoteDoubt(at(number));
     Finish(number, RequestPart::State::kFinished);
     if (at(number).kind != RequestPart::Kind::kStep) CountFailure(at(number));
   }
@@ -183,10 +186,13 @@ bool RequestQueue::HasTimedOut() {
 }
 
 bool RequestQueue::IsWaitOver(int64_t since_ms) const {
+  return context_->loop->now_mono_ms() - since_ms > ForwardTimeoutMs(context_->loop->config()) ||
+         MustStopWaiting(since_ms);
+}
+
+bool RequestQueue::MustStopWaiting(int64_t since_ms) const {
   constexpr int64_t kLeastPatienceMs = 250;
-  const int64_t waited_ms = context_->loop->now_mono_ms() - since_ms;
-  if (waited_ms > ForwardTimeoutMs(context_->loop->config())) return true;
-  if (waited_ms <= kLeastPatienceMs) return false;
+  if (context_->loop->now_mono_ms() - since_ms <= kLeastPatienceMs) return false;
   // A client that has timed out and disconnected may repeat its write, so this one must not run later.
   return context_->loop->draining() || !ConnectionProbe(s_.fd).Connected();
 }
@@ -211,6 +217,9 @@ void RequestQueue::FailUnrepeatable() {
       if (context_->loop->now_mono_ms() - stalled_since_ms_ > kOptionalPatienceMs) Fail(number, "");
     } else if (part.slot != storage::kNoSlot && (overtaken[part.slot] || later_write)) {
       Fail(number, ErrorReply(std::string(kPipelineInDoubt) + " the primary of its slot has failed"));
+      CountFailure(at(number));
+    } else if (in_doubt_ && part.write && part.count == 1 && part.index == 0) {
+      Fail(number, ErrorReply(AfterDoubtfulWrite()));
       CountFailure(at(number));
     } else if (part.own_text != nullptr && part.own_text->empty()) {
       Fail(number, FinalError(part.reply.view()));  // the owner has used up the text that it was lent

@@ -1,11 +1,13 @@
 #include "node/forward/spanning_request.h"
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 
 #include "node/api/refusals.h"
 #include "node/forward/agenda.h"
+#include "node/forward/index_drop.h"
 #include "node/forward/peers.h"
 #include "node/net/reply_mode.h"
 
@@ -51,15 +53,22 @@ bool SpanningRequest::Advance() {
       if (next_ == list_.commands().size() && kind_ == Kind::kBatch) return true;
       if (!queue_.empty()) return false;
       begun_ = true;
-      BeginRange();
+      kind_ == Kind::kBatch&& queue_.in_doubt() && list_.commands()[next_].write ? RefuseNext() : BeginRange();
       continue;
     }
-    const Coordinator::Result result = coordinator_->Advance();
-    if (result == Coordinator::Result::kWaiting) return false;
+    const Coordinator::Result result = index_drop_.valid() ? Coordinator::Result::kDone : coordinator_->Advance();
+    if (result == Coordinator::Result::kWaiting || (result == Coordinator::Result::kDone && AwaitsIndexDrop()))
+      return false;
     Finish(result);
     if (kind_ != Kind::kBatch) return true;
   }
   return false;
+}
+
+void SpanningRequest::RefuseNext() {
+  queue_.Answer("-" + AfterDoubtfulWrite() + "\r\n");
+  ++context_.loop->stats().proxy_failures;
+  ++next_;
 }
 
 void SpanningRequest::BeginRange() {
@@ -68,6 +77,7 @@ void SpanningRequest::BeginRange() {
     commands = commands.first(1);
   } else if (kind_ == Kind::kBatch) {
     commands = WithFewReadsAmongWrites(commands.first(std::min(commands.size(), most_)));
+    if (queue_.in_doubt()) commands = {commands.begin(), std::ranges::find_if(commands, &ListedCommand::write)};
     const auto& owner = context_.peers->topology().owner;
     const auto differ = [&](const ListedCommand& a, const ListedCommand& b) {
       return a.split || b.split || owner[a.slot] != owner[b.slot];
@@ -81,7 +91,7 @@ void SpanningRequest::BeginRange() {
     if (changes <= (writes && !commands.front().split ? 2 : 0)) commands = commands.first(first_run);
     if (commands.size() == first_run && !commands.front().split) return Stream(commands);
   }
-  operation_.emplace(list_, commands);
+  operation_.emplace(list_, commands, /*pipelined=*/kind_ == Kind::kBatch);
   coordinator_.emplace(&context_, &s_, &queue_, &*operation_,
                        Coordinator::Options{.watched = kind_ == Kind::kWatchedTransaction,
                                             .divisible = kind_ == Kind::kBatch && commands.size() > 1});
@@ -98,7 +108,20 @@ void SpanningRequest::Stream(std::span<const ListedCommand> commands) {
   most_ = std::min(2 * most_, kMostBatched);
 }
 
+bool SpanningRequest::AwaitsIndexDrop() {
+  constexpr int64_t kPollMs = 2;
+  const auto succeeded = [](const Operation::Piece& piece) { return piece.reply.starts_with('+'); };
+  if (!index_drop_.valid() && operation_->covers_shards() && range().front().write &&
+      std::ranges::all_of(operation_->pieces(), succeeded)) {
+    index_drop_ = DropFlushedIndexes(context_, s_, *range().front().spec);
+  }
+  if (!index_drop_.valid() || index_drop_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) return false;
+  context_.agenda->Sleep(s_, kPollMs);
+  return true;
+}
+
 void SpanningRequest::Finish(Coordinator::Result result) {
+  const absl::Status dropped = index_drop_.valid() ? index_drop_.get() : absl::OkStatus();
   const size_t count = operation_->size();
   const bool done = result == Coordinator::Result::kDone;
   if (result == Coordinator::Result::kDivide) {
@@ -107,6 +130,7 @@ void SpanningRequest::Finish(Coordinator::Result result) {
     const size_t start = s_.out.size();
     s_.Write(&s_.out, [&](ReplyWriter& writer) {
       if (!done) return WriteFailure(result, writer);
+      if (!dropped.ok()) return writer.Error(IndexesMayRemain(dropped));
       if (kind_ != Kind::kBatch) writer.Array(count);
       operation_->WriteReplies(&writer);
     });
@@ -119,6 +143,8 @@ void SpanningRequest::Finish(Coordinator::Result result) {
     if (s_.unsent_bytes() > ReplyLimit::kStep) context_.connections->limits().Check(s_);
     context_.connections->io().Touch(s_);
   }
+  if (result == Coordinator::Result::kInDoubt && coordinator_->error().substr(1).starts_with(kInDoubt))
+    queue_.set_in_doubt(true);
   if (kind_ == Kind::kWatchedTransaction) queue_.EndWatch(/*used=*/done);
   coordinator_.reset();
   operation_.reset();

@@ -5,9 +5,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <future>
 #include <optional>
 #include <span>
 
+#include "absl/status/status.h"
 #include "node/forward/command_list.h"
 #include "node/forward/coordinator.h"
 #include "node/forward/operation.h"
@@ -40,10 +42,14 @@ class SpanningRequest {
   }
 
  private:
+  // Answers a write that follows a doubtful one.
+  void RefuseNext();
   // Chooses the next commands of a batch, and starts them.
   void BeginRange();
   // Sends commands on one node in the ordinary way.
   void Stream(std::span<const ListedCommand> commands);
+  // Call when the operation is done. Returns true while a flush still waits for its indexes to be dropped.
+  bool AwaitsIndexDrop();
   void Finish(Coordinator::Result result);
   void WriteFailure(Coordinator::Result result, ReplyWriter& writer);
   std::span<const ListedCommand> range() const { return list_.commands().subspan(next_, operation_->size()); }
@@ -59,6 +65,7 @@ class SpanningRequest {
   size_t most_ = kMostBatched;  // It halves when a range fails, and doubles when one succeeds.
   std::optional<Operation> operation_;
   std::optional<Coordinator> coordinator_;
+  std::future<absl::Status> index_drop_;
 };
 
 }  // namespace skein::node

@@ -16,11 +16,11 @@ namespace {
 constexpr int64_t kCoordinatorFirstMs = 500;
 constexpr int64_t kLongestCallMs = 5000, kReportAfterMs = 3000;
 
-std::string QuoteListedKeys(std::string_view array) {
+std::string DescribeListedKeys(std::string_view array) {
   std::string text;
   for (int64_t left = TakeReplyHeader(&array); left > 0; --left)
     text.append(" '").append(storage::VisibleExcerpt(TakeBulkReply(&array))).append("'");
-  return text;
+  return text.empty() ? "all keys" : "the keys" + text + ", among others";
 }
 
 }  // namespace
@@ -86,8 +86,8 @@ void TransactionRecovery::OnList(std::string_view reply) {
     if (now - part->second.seen_ms < 2 * patience_ms + kReportAfterMs) continue;
     overdue = {overdue.count + 1, slot};
     LOG_IF(WARNING, !std::exchange(part->second.reported, true))
-        << "transaction " << id << " waits for the decision of the shard " << decider << ", and locks the keys"
-        << QuoteListedKeys(keys) << ", among others";
+        << "transaction " << id << " waits for the decision of the shard " << decider << ", and locks "
+        << DescribeListedKeys(keys);
   }
   context_.node->shards().overdue_parts() = overdue;
 
@@ -157,10 +157,8 @@ void TransactionRecovery::OnPending(const std::string& shard, const std::vector<
 // A decider need not own a slot.
 bus::NodeIndex TransactionRecovery::PrimaryOf(std::string_view shard) const {
   if (const bus::NodeIndex owner = context_.peers->PrimaryOf(shard); owner != bus::kNobody) return owner;
-  const std::vector<bus::TopologyNode>& nodes = context_.peers->topology().nodes;
-  const auto found = std::ranges::find_if(
-      nodes, [&](const bus::TopologyNode& node) { return node.primary && !node.fail && node.shard_id() == shard; });
-  return found == nodes.end() ? bus::kNobody : static_cast<bus::NodeIndex>(found - nodes.begin());
+  const bus::Topology& topology = context_.peers->topology();
+  return topology.IndexOf(topology.LivePrimaryOf(shard));
 }
 
 bool TransactionRecovery::IsGone(std::string_view shard) {

@@ -259,7 +259,9 @@ absl::Status Importer::CountFlushes(uint64_t* flushes) {
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
     SKEIN_STEP(worker_.OnShard(shard, [flushes](const MigrationParts&, ShardHost& host) {
       *flushes += host.shard()->flushes();
-      return absl::OkStatus();
+      // The source may have run its part already, so the flush would delete keys that were written after it.
+      return host.shard()->transactions().HasPreparedFlush() ? absl::AbortedError("the target is being flushed")
+                                                             : absl::OkStatus();
     }));
   }
   return absl::OkStatus();

@@ -24,8 +24,8 @@ const char* WhyImpossible(const MigrationJob& job, const bus::Topology& topology
 }  // namespace
 
 const bus::TopologyNode* FindMember(const bus::Topology& topology, std::string_view id) {
-  const auto found = std::ranges::find(topology.nodes, id, &bus::TopologyNode::id);
-  return found == topology.nodes.end() || found->handshake ? nullptr : &*found;
+  const bus::TopologyNode* const found = topology.Find(id);
+  return found == nullptr || found->handshake ? nullptr : found;
 }
 
 absl::Status JobBoard::Add(const std::vector<Listing>& listings, size_t keep) {

@@ -19,7 +19,8 @@ inline absl::Status CheckTransactionsAllowHandOver(const storage::PendingTransac
   bool busy = last && transactions.decision_count() != 0;
   transactions.ForEachPart([&](const storage::PendingTransactions::Part& part) {
     const auto moves = [&](std::string_view key) { return slots[storage::KeySlot(part.db, key)]; };
-    busy = busy || std::ranges::any_of(part.written, moves) || std::ranges::any_of(part.read, moves);
+    busy =
+        busy || part.locks_all() || std::ranges::any_of(part.written, moves) || std::ranges::any_of(part.read, moves);
   });
   return busy ? absl::UnavailableError("a transaction waits for another shard") : absl::OkStatus();
 }

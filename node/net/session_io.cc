@@ -237,7 +237,9 @@ void SessionIo::TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, 
   LoopStats& stats = loop_->stats();
   ++stats.reads;
   if (n <= 0) {
-    if ((n < 0 || s.Quiet() || s.st.blocked) && s.park != Park::kOutput) return connections_->Close(s);
+    // After a reset, the commands that wait at the entry of proxy-port still run, as they would have on one server.
+    if (((n < 0 && !s.awaits_forwarded()) || s.Quiet() || s.st.blocked) && s.park != Park::kOutput)
+      return connections_->Close(s);
     // The client has finished sending; what it is owed still goes out.
     s.end_of_input = true;
     return UpdatePoll(s);

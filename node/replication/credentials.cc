@@ -10,8 +10,8 @@ bus::SecretsPtr NodeCredentials::SecretsWith(const bus::Topology* topology, std:
   if (bus::SecretsPtr configured = secrets()) return configured;
   const bus::MemberKeyPtr key = member_key();
   if (key == nullptr || topology == nullptr) return nullptr;
-  const auto member = std::ranges::find(topology->nodes, node_id, &bus::TopologyNode::id);
-  return member == topology->nodes.end() ? nullptr : key->SharedWith(member->identity->member_key);
+  const bus::TopologyNode* const member = topology->Find(node_id);
+  return member == nullptr ? nullptr : key->SharedWith(member->identity->member_key);
 }
 
 absl::StatusOr<bus::SecretsPtr> NodeCredentials::SecretsToDemand(const User& user, const bus::Topology* topology,

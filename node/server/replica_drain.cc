@@ -190,8 +190,8 @@ bool ReplicaDrain::ExpectsSuccessor() const {
 }
 
 ReplicaDrain::Rank ReplicaDrain::RankOf(const bus::Topology& cluster, const std::string& id) const {
-  const auto node = std::ranges::find(cluster.nodes, id, &bus::TopologyNode::id);
-  if (node == cluster.nodes.end() || node->no_failover || !node->reachable()) return {true, UINT32_MAX};
+  const bus::TopologyNode* const node = cluster.Find(id);
+  if (node == nullptr || node->no_failover || !node->reachable()) return {true, UINT32_MAX};
   return {successors_.IsIndexing(id), node->traits.order()};
 }
 

@@ -232,8 +232,7 @@ void HomeShards::CountAndHold(uint16_t slot, const Loop::SlotCounted& counted) {
   ShardSet& shards = locks_->shards();
   ShardHost& host = shards.OfSlot(slot);
   // A prepared transaction may be about to create a key.
-  const uint64_t keys =
-      host.shard()->KeyCountInSlot(slot) + host.shard()->transactions().SlotLockedSince(slot).has_value();
+  const uint64_t keys = host.shard()->KeyCountInSlot(slot) + host.shard()->transactions().LocksKeyIn(slot);
   if (keys != 0 || !topology()->Owns(slot)) return counted(keys, nullptr);
   host.state().holds.HoldSlot(slot);
   const auto release = [this, slot] {

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "node/api/sort_arguments.h"
 #include "node/shards/write_holds.h"
 
 namespace skein::node {
@@ -31,8 +32,10 @@ class LockConflicts {
       if (named.has_value() && (write || routing.Moving(*named))) AddSlot(*named);
       return;
     }
-    // MIGRATE names no keys here, and SORT does not name all.
-    if (spec.scope == Scope::kShard && (spec.keys.empty() || std::ranges::any_of(spec.keys, &KeySpec::unknown)))
+    // MIGRATE names no keys here, and SORT does not name those of its patterns.
+    const bool sorts = std::ranges::any_of(spec.keys, &KeySpec::unknown);
+    if (spec.scope == Scope::kShard &&
+        (spec.keys.empty() || (sorts && FindSortArguments(call.argv).first_key_pattern != 0)))
       return AddSlot(slot);
     positions_.clear();
     if (spec.scope == Scope::kShard || (spec.acl & kAclTransaction) != 0) FindKeys(spec, call.argv, &positions_);
@@ -58,11 +61,15 @@ class LockConflicts {
 }  // namespace
 
 KeyLockWaits::Verdict KeyLockWaits::Check(const storage::PendingTransactions& locks, const Routing& routing,
-                                          const ShardWork& work, bool any_key, int64_t now_unix_ms,
-                                          int64_t timeout_ms) const {
+                                          const ShardWork& work, int64_t now_unix_ms, int64_t timeout_ms) const {
   LockConflicts conflicts(locks);
-  if (any_key || work.reach == Reach::kAnyKey) conflicts.AddAll();
-  if (work.reach == Reach::kSlot) conflicts.AddSlot(work.slot);
+  // Few scripts do leave their slot, so a stuck transaction must not stop them all. ScriptRun keeps them from its
+  // slots.
+  if (work.reach == Reach::kAnyKey || (work.reach == Reach::kBeyondSlot && !locks.HasStuckPart(now_unix_ms))) {
+    conflicts.AddAll();
+  } else if (work.reach != Reach::kNamedKeys) {
+    conflicts.AddSlot(work.slot);
+  }
   if (work.queued.empty()) conflicts.AddCall({work.spec, work.argv}, work.slot, routing);
   for (const QueuedCall& call : work.queued) conflicts.AddCall(call, work.slot, routing);
   if (!conflicts.since().has_value()) return Verdict::kFree;

@@ -19,8 +19,8 @@ class KeyLockWaits {
   enum class Verdict : uint8_t { kFree, kWait, kOverdue };
 
   // ---- With the storage shard's lock in either mode
-  // `any_key` overrides the reach of the work. A lock that is older than `timeout_ms` is overdue.
-  Verdict Check(const storage::PendingTransactions& locks, const Routing& routing, const ShardWork& work, bool any_key,
+  // A lock that is older than `timeout_ms` is overdue.
+  Verdict Check(const storage::PendingTransactions& locks, const Routing& routing, const ShardWork& work,
                 int64_t now_unix_ms, int64_t timeout_ms) const;
 
   // ---- With the exclusive lock
@@ -30,7 +30,8 @@ class KeyLockWaits {
   bool Yields(const storage::PendingTransactions& locks, int64_t now_unix_ms);
   // No transaction may begin in these slots, because they are about to be handed over. Null ends that.
   void Drain(std::shared_ptr<const storage::SlotSet> slots) { draining_ = std::move(slots); }
-  bool Drains(uint16_t slot) const { return draining_ != nullptr && (*draining_)[slot]; }
+  bool Drains(uint16_t slot) const { return drains_any() && (*draining_)[slot]; }
+  bool drains_any() const { return draining_ != nullptr; }
 
  private:
   mutable std::atomic<bool> waited_{false};

@@ -67,6 +67,16 @@ bool WatchedKeys::Changed(uint64_t client, Shard* view) {
   return found == nullptr || found->changed || std::ranges::any_of(found->keys, expired);
 }
 
+std::optional<storage::UnixMillis> WatchedKeys::FirstExpiry(uint64_t client, Shard* view) {
+  std::optional<storage::UnixMillis> first;
+  const Client* const found = Find(client);
+  for (const Key& key : found != nullptr ? std::span(found->keys) : std::span<const Key>()) {
+    const storage::Entry* const entry = view->Find(key.db, storage::Key(key.name), Shard::Touch::kNo);
+    if (entry != nullptr && entry->has_expiry()) first = std::min(first.value_or(INT64_MAX), entry->expire_at());
+  }
+  return first;
+}
+
 void WatchedKeys::MarkChanged(const storage::Change& change) {
   const storage::LatchLock lock(&latch_);
   if (!change.key.empty() || change.slot != storage::kNoSlot) {

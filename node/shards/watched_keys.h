@@ -8,6 +8,7 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -32,6 +33,8 @@ class WatchedKeys {
   void Forget(uint64_t client);
   // Whether one of the client's keys has changed or expired since WATCH.
   bool Changed(uint64_t client, storage::Shard* view);
+  // The earliest time at which one of the client's keys expires.
+  std::optional<storage::UnixMillis> FirstExpiry(uint64_t client, storage::Shard* view);
   // The names and slots of the client's keys. It needs no lock, and the names are valid until the client's next call.
   void ForEachKey(uint64_t client, absl::FunctionRef<void(std::string_view, uint16_t)> fn);
   void OnChange(const storage::Change& change) {

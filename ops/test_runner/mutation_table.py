@@ -1,7 +1,7 @@
 """Ways to break a rule in the source, each of which must trigger an assertion.
 
-The rules are those of bus/quorum/README.md, of node/migration/KEY_BY_KEY.md, of "Slot locks" in node/README.md, and of
-"A query" in node/search/README.md.
+The rules are those of bus/quorum/README.md, of node/migration/KEY_BY_KEY.md, of "Slot locks" in node/README.md, of
+"A query" in node/search/README.md, and of node/forward/TRANSACTIONS.md.
 """
 
 import dataclasses
@@ -9,6 +9,7 @@ import dataclasses
 # See tests/sim/quorum_runs.h and key_move_runs.h.
 QUORUM_RUNS, KEY_MOVE_RUNS = 4_000_000_000, 6_000_000_000
 UNSAFE = "unsafe: "  # begins the failures that the simulator's clients report, which do not abort it
+CAMPAIGN = "production"  # the workload that is a round of that campaign, whose finding takes the place of an assertion
 
 
 @dataclasses.dataclass(frozen=True)
@@ -264,4 +265,13 @@ _QUERIES = {
         after="[](const auto& listed) { return ", workload="transactions"),
 }
 
-MUTATIONS = _QUORUM | _IN_SYNC | _SLOT_LOCKS | _QUERIES
+_TRANSACTIONS = {
+    "no_key_locks": Mutation(
+        "not serializable", "node/shards/key_lock_waits.cc", "locks_.KeyLockedSince(call.argv[i], write)",
+        "std::optional<storage::UnixMillis>()", workload=CAMPAIGN),
+    "unvalidated_read": Mutation(
+        "not serializable", "node/dispatch/part_runner.cc", "!AreUnchangedSince(request.about, by_slot)", "false",
+        workload=CAMPAIGN),
+}
+
+MUTATIONS = _QUORUM | _IN_SYNC | _SLOT_LOCKS | _QUERIES | _TRANSACTIONS

@@ -11,7 +11,7 @@ import time
 
 import terminal
 from test_runner import checkout, mutation_workloads
-from test_runner.mutation_table import MUTATIONS, UNSAFE
+from test_runner.mutation_table import CAMPAIGN, MUTATIONS, UNSAFE
 from toolchain import bazel, toolchains
 
 KINDS = 8  # see tests/sim/quorum_runs.h
@@ -20,6 +20,8 @@ SEED_SECONDS = 900
 WORKLOAD_SECONDS = 120  # how long a mutation of the node may take to trigger its assertion
 RUNS_PER_MUTATION = 10  # Another assertion may stop the node first.
 UNMUTATED_SECONDS = 5  # the shortest run of a workload without a mutation
+CAMPAIGN_ROUNDS = 3  # how many rounds may pass before one finds a mutation
+PROGRAMS = ("//tests/sim:sim", "//node:skein-node", "//ops/admin:skein-admin")
 
 
 def _variable(name: str) -> str:
@@ -43,7 +45,7 @@ def mutated_sources(root: pathlib.Path) -> dict[pathlib.Path, str]:
 
 
 def _build(folder: pathlib.Path) -> None:
-    """Leaves `sim` and `skein-node` in the folder."""
+    """Leaves `sim`, `skein-node` and `skein-admin` in the folder."""
     source = folder / "source"
     checkout.copy(bazel.ROOT, source)
     if (bazel.ROOT / "user.bazelrc").exists():
@@ -53,10 +55,10 @@ def _build(folder: pathlib.Path) -> None:
     client = [*toolchains.default(bazel.ROOT).bazel, "--output_base=%s" % (folder / "output")]
     try:
         if bazel.run_client([*client, "build", *bazel.progress_options(), *bazel.sanitizer_options("dev"),
-                             "--keep_going", "//tests/sim:sim", "//node:skein-node"], source) != 0:
+                             "--keep_going", *PROGRAMS], source) != 0:
             raise RuntimeError("the build failed")
-        for program in ("tests/sim/sim", "node/skein-node"):
-            shutil.copy(source / "bazel-bin" / program, folder)
+        for program in PROGRAMS:
+            shutil.copy(source / "bazel-bin" / program.removeprefix("//").replace(":", "/"), folder)
     finally:
         bazel.run_client([*client, "clean", "--expunge"], source)  # This also stops the server.
 
@@ -120,7 +122,7 @@ def _trigger(node: pathlib.Path, name: str) -> float | None:
 def check_node(node: pathlib.Path, counts: bazel.Counts) -> None:
     longest: dict[str, float] = {}
     for name, mutation in MUTATIONS.items():
-        if not mutation.workload:
+        if mutation.workload in ("", CAMPAIGN):
             continue
         seconds = _trigger(node, name)
         terminal.say("  %-24s %s" % (name, terminal.paint("FAILED", "red") if seconds is None else
@@ -138,6 +140,33 @@ def check_node(node: pathlib.Path, counts: bazel.Counts) -> None:
             counts.fail("mutations: the workload %s fails without a mutation:\n%s" % (workload, outcome.log[-3000:]))
 
 
+def _campaign_finds(node: pathlib.Path, finding: str, environment: dict[str, str]) -> bool:
+    done = subprocess.run([bazel.ROOT / "tests/chaos/campaign", CAMPAIGN, "--rounds", "1", "--node", node,
+                           "--timeout", "3000", "--only", "restart-in-batches"], cwd=node.parent,
+                          env=os.environ | environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                          check=False)
+    return done.returncode == 1 and finding in done.stdout
+
+
+def check_campaign(node: pathlib.Path, counts: bazel.Counts) -> None:
+    findings = {name: mutation.assertion for name, mutation in MUTATIONS.items() if mutation.workload == CAMPAIGN}
+    if os.geteuid() != 0:
+        counts.skips += ["mutations %s: the campaign needs root" % name for name in findings]
+        return
+    for name, finding in findings.items():
+        found = any(_campaign_finds(node, finding, {_variable(name): "1"}) for _ in range(CAMPAIGN_ROUNDS))
+        terminal.say("  %-24s %s" % (name, CAMPAIGN if found else terminal.paint("FAILED", "red")))
+        if found:
+            counts.passed += 1
+        else:
+            counts.fail("mutations %s: the campaign does not report %r" % (name, finding))
+    for finding in set(findings.values()):
+        if _campaign_finds(node, finding, {}):
+            counts.fail("mutations: the campaign reports %r without a mutation" % finding)
+        else:
+            counts.passed += 1
+
+
 def run() -> bazel.Counts:
     counts = bazel.Counts()
     with tempfile.TemporaryDirectory(prefix="skein-mutations-") as name:
@@ -145,4 +174,5 @@ def run() -> bazel.Counts:
         _build(folder)
         check_simulator(folder / "sim", counts)
         check_node(folder / "skein-node", counts)
+        check_campaign(folder / "skein-node", counts)
     return counts

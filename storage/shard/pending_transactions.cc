@@ -130,6 +130,7 @@ void PendingTransactions::CountLocks(const Part& part, int change) {
     entry->second.writers += write ? change : 0;
     if (entry->second.holders == 0) table.erase(entry);
   };
+  if (part.locks_all()) all_ = {.holders = all_.holders + change, .since = all_.holders == 0 ? part.time : all_.since};
   for (const bool write : {true, false}) {
     for (const std::string_view key : write ? part.written : part.read) {
       auto lock = locks_.find(key);
@@ -166,13 +167,27 @@ void PendingTransactions::ForEachDecision(absl::FunctionRef<void(const Decision&
   for (const auto& [id, noted] : decisions_) fn(noted->value);
 }
 
+bool PendingTransactions::HasStuckPart(UnixMillis now) const {
+  return std::ranges::any_of(parts_, [now](const auto& entry) {
+    const Part& part = entry.second->value;
+    return (now - part.time) / 2 > part.patience_ms;
+  });
+}
+
+bool PendingTransactions::HasPreparedFlush() const {
+  return std::ranges::any_of(
+      parts_, [](const auto& entry) { return entry.second->value.locks_all() && CountParts(entry.first) != 0; });
+}
+
 std::optional<UnixMillis> PendingTransactions::KeyLockedSince(std::string_view key, bool write) const {
+  if (all_.holders != 0) return all_.since;
   const auto found = locks_.find(key);
   if (found == locks_.end() || (!write && found->second.writers == 0)) return std::nullopt;
   return found->second.since;
 }
 
 std::optional<UnixMillis> PendingTransactions::SlotLockedSince(uint16_t slot) const {
+  if (all_.holders != 0) return all_.since;
   const auto found = slots_.find(slot);
   return found == slots_.end() ? std::nullopt : std::optional(found->second.since);
 }

@@ -34,6 +34,9 @@ class PendingTransactions {
     uint32_t db = 0;
     Words written = {}, read = {};  // the keys of this storage shard that it locks, in all databases
     Words commands = {};            // only one of the part's storage shards has them
+
+    // A command such as FLUSHDB names no key.
+    bool locks_all() const { return written.empty() && read.empty(); }
   };
   struct Decision {
     std::string_view id;
@@ -74,8 +77,13 @@ class PendingTransactions {
   uint64_t total() const { return total_; }
 
   // ---- Locks. The times say since when the key, the slot or any key has been locked.
-  bool any_locks() const { return !locks_.empty(); }
+  bool any_locks() const { return !parts_.empty(); }
+  // Whether a part names the key, or a key of the slot.
   bool Locks(std::string_view key) const { return any_locks() && locks_.contains(key); }
+  bool LocksKeyIn(uint16_t slot) const { return slots_.contains(slot); }
+  bool HasPreparedFlush() const;
+  // Whether a part has been prepared for so long that its coordinator is no longer expected to finish it.
+  bool HasStuckPart(UnixMillis now) const;
   // Returns nullopt if nothing keeps a command from reading the key or, with `write`, from changing it.
   std::optional<UnixMillis> KeyLockedSince(std::string_view key, bool write) const;
   std::optional<UnixMillis> SlotLockedSince(uint16_t slot) const;
@@ -112,6 +120,7 @@ class PendingTransactions {
   ById<Decision> decisions_;
   absl::flat_hash_map<std::string_view, Lock> locks_;
   absl::flat_hash_map<uint16_t, Lock> slots_;
+  Lock all_;
 };
 
 }  // namespace skein::storage

@@ -27,6 +27,18 @@ TEST(PendingTransactions, ReadersShareAKeyUntilTheLastPartEnds) {
   EXPECT_FALSE(table.any_locks());
 }
 
+TEST(PendingTransactions, APartWithoutKeysLocksAllOfThem) {
+  PendingTransactions table;
+  table.Apply(PendingTransactions::PrepareNote({.id = "read-0", .decider = "s", .time = 7}));
+  EXPECT_EQ(table.KeyLockedSince("any", /*write=*/false), 7);
+  EXPECT_EQ(table.SlotLockedSince(1), 7);
+  EXPECT_FALSE(table.LocksKeyIn(1) || table.HasPreparedFlush());
+  table.Apply(PendingTransactions::PrepareNote({.id = "flush-2", .decider = "s", .time = 9}));
+  EXPECT_TRUE(table.HasPreparedFlush());
+  table.Apply(table.EndAllNote());
+  EXPECT_EQ(table.SlotLockedSince(1), std::nullopt);
+}
+
 TEST(PendingTransactions, ABaseFileRestoresPartsAndDecisions) {
   PendingTransactions table, loaded;
   table.Apply(PrepareAt("a-2", 7));

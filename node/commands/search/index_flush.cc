@@ -12,7 +12,6 @@
 #include "node/api/session.h"
 #include "node/catalog/catalog_service.h"
 #include "node/commands/server/shared_change.h"
-#include "node/config/text.h"
 #include "node/search/search_service.h"
 
 namespace skein::node {
@@ -36,7 +35,7 @@ bool FlushesWholeCluster(const Call& call) {
   const bus::Topology* const topology = call.loop != nullptr ? call.loop->topology() : nullptr;
   if (topology == nullptr || topology->unsharded || topology->me().slot_count == topology->slots_assigned) return true;
   // proxy-port sends the command to every shard.
-  return FlushMayWait(call) && call.session->state().forwarded;
+  return call.session != nullptr && !call.caller.scripted && call.session->state().forwarded;
 }
 
 IndexCatalogPtr IndexCatalogOf(const Call& call) {
@@ -62,8 +61,7 @@ void ContinueIndexDrop(Call& call) {
   auto& pending = static_cast<PendingIndexDrop&>(*call.session->continuation());
   if (pending.result.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
   if (const absl::Status status = pending.result.get(); !status.ok()) {
-    call.reply->Error(
-        Cat("INDOUBT The keys have been deleted, but the search indexes may remain (", TextOf(status), ")"));
+    call.reply->Error(IndexesMayRemain(status));
   } else if (pending.elected != ElectionMarkOf(*call.loop->topology())) {
     call.reply->Error("INDOUBT A failover may have undone the flush; repeat it");
   } else {

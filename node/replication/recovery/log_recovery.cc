@@ -14,8 +14,8 @@ constexpr int64_t kMaxFailoverTimeouts = 10, kMaxInSyncTimeouts = 3;
 
 // Null unless that node is in this node's shard.
 const bus::TopologyNode* FindMember(const bus::Topology& topology, const std::string& id) {
-  const auto node = std::ranges::find(topology.nodes, id, &bus::TopologyNode::id);
-  return node != topology.nodes.end() && node->shard_id() == topology.me().shard_id() ? &*node : nullptr;
+  const bus::TopologyNode* const node = topology.Find(id);
+  return node != nullptr && node->shard_id() == topology.me().shard_id() ? node : nullptr;
 }
 
 bool IsInSyncCopy(const bus::Topology& topology, const bus::TopologyNode& node) {

@@ -105,8 +105,8 @@ bool RoleMachine::Repair(Step& step) {
   if (!role_.following() || promotion_.has_value() || role_.restarted || role_.reshaping) return false;
   Sources sources;
   for (const auto& [id, end] : topology_->quorum.repair_from) {
-    const auto node = std::ranges::find(topology_->nodes, id, &bus::TopologyNode::id);
-    const auto peer = node == topology_->nodes.end() ? std::nullopt : UpstreamOf(*node, step.settings.tls_replication);
+    const bus::TopologyNode* const node = topology_->Find(id);
+    const auto peer = node == nullptr ? std::nullopt : UpstreamOf(*node, step.settings.tls_replication);
     sources.push_back(peer.has_value() ? std::optional(Source{.peer = *peer, .end = end}) : std::nullopt);
   }
   if (!sources.empty() && sources.size() != step.copy->Logs().size()) sources.clear();

@@ -12,15 +12,15 @@ absl::Status CheckReplicaDatabases(const bus::Topology* topology, const LogsyncR
     return absl::OkStatus();
   }
   const uint32_t needed = topology->me().databases;
-  const auto member = std::ranges::find(topology->nodes, replica.replica_id, &bus::TopologyNode::id);
+  const bus::TopologyNode* const member = topology->Find(replica.replica_id);
   const auto is_here = [topology](const bus::DatabasePlacement& placement) {
     return placement.whole && topology->Owns(storage::WholeSlot(placement.database));
   };
-  if (member == topology->nodes.end() && std::ranges::any_of(topology->databases.all(), is_here)) {
+  if (member == nullptr && std::ranges::any_of(topology->databases.all(), is_here)) {
     return absl::FailedPreconditionError(
         "ERR LOGSYNC: the primary has a whole database, which only members of its cluster can replicate");
   }
-  if (needed == 1 || (member != topology->nodes.end() && member->databases >= needed)) return absl::OkStatus();
+  if (needed == 1 || (member != nullptr && member->databases >= needed)) return absl::OkStatus();
   return absl::FailedPreconditionError(fmt::format(
       "ERR LOGSYNC: the primary has {} databases: set cluster-databases to at least that on the replica", needed));
 }

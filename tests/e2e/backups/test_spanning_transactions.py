@@ -11,7 +11,7 @@ import pytest
 
 from conftest import skein_only
 from support import harness, proxies, transfers
-from support.admin_tool import Factory, admin, at
+from support.admin_tool import Factory, admin, admin_json, at
 from support.change_streams import after, of_type, once
 from support.followers import periods, restore, standalone
 from support.retention import moment
@@ -81,6 +81,22 @@ def test_a_run_is_not_restored_without_its_decision(make_node: Factory, follow: 
     shutil.copytree(chain, archive / chain.name)
     restore(archive, "latest", target)
     assert target.call("MGET", "b", "c") == [b"old", b"old"]
+
+
+def test_a_flush_of_all_shards_is_undone(make_node: Factory, follow: Factory, tmp_path: pathlib.Path) -> None:
+    nodes, target = proxies.form(make_node, **proxies.DEFAULTS), standalone(make_node)
+    follower = follow(nodes[0], tmp_path / "archive")
+    with proxies.connect(nodes[0]) as client:
+        client.call("MSET", "a", 1, "b", 1, "c", 1)
+        moment()
+        client.call("FLUSHALL")
+    follower.await_archived(moment())
+    follower.stop()
+    flushes = [flush for changes in admin_json("backups", follower.place)["changes"] for flush in changes["flushes"]]
+    assert flushes
+    for when, keys in *((flush["restore_to"], 3) for flush in flushes), ("latest", 0):
+        restore(follower.place, when, target)
+        assert target.call("DBSIZE") == keys
 
 
 def test_the_change_stream_labels_the_parts(make_node: Factory) -> None:

@@ -16,7 +16,7 @@ from support import doctor, harness, migrations, proxies, quorum, standbys, tran
 from support.admin_tool import Factory, admin, at
 from support.open_slots import open_slot, set_slot
 from support.proxies import MakeNode, connect
-from support.waits import await_that
+from support.waits import await_that, happens_within
 
 pytestmark = skein_only
 Nodes = list[harness.Node]
@@ -50,10 +50,13 @@ class Stage:
 
     def begin(self, threads: concurrent.futures.Executor, name: str = "INCR",
               *more: Any) -> "concurrent.futures.Future[Any]":
-        """Returns once the node has halted. The result is the reply to EXEC, or None if the connection breaks."""
+        return self.send(threads, [["MULTI"], *([name, key, *more] for key in KEYS), ["EXEC"]])
+
+    def send(self, threads: concurrent.futures.Executor, commands: list[list[Any]]) -> "concurrent.futures.Future[Any]":
+        """Returns once the node has halted. The result is the last reply, or None if the connection breaks."""
         def run() -> Any:
             with contextlib.suppress(OSError), connect(self.nodes[2]) as client:
-                return client.pipeline([["MULTI"], *([name, key, *more] for key in KEYS), ["EXEC"]])[-1]
+                return client.pipeline(commands)[-1]
             return None
 
         running = threads.submit(run)
@@ -146,6 +149,39 @@ def test_a_prepared_part_outlasts_its_node(make_node: MakeNode, how: str) -> Non
     doctor.expect_keys(participant, tag=tag)
 
 
+@pytest.mark.parametrize("step, left", [("prepared", b"0"), ("decided", None)])
+def test_a_flush_is_whole_or_absent_after_all_nodes_have_crashed(make_node: MakeNode, step: str, left: Any) -> None:
+    stage = Stage(make_node, step, [])
+    with concurrent.futures.ThreadPoolExecutor(1) as threads:
+        stage.send(threads, [["FLUSHALL"]])
+        for node in stage.nodes:
+            node.kill()
+    for node in stage.nodes:
+        node.start()
+    assert read(stage.nodes[0]) == [left] * 2
+    transfers.await_nothing_pending(stage.nodes)
+
+
+@pytest.mark.parametrize("rest", [
+    [["RPUSH", "{c}jobs", 1]],
+    [["GET", "{c}other"], ["PUBLISH", "jobs", 1], ["EVAL", "return redis.call('RPUSH', KEYS[1], 1)", 1, "{c}jobs"]],
+    [["MULTI"], ["RPUSH", "{c}jobs", 1], ["EXEC"]],
+    [["SET", "{a}row", 1], ["RPUSH", "{c}jobs", 1]] * 100], ids=["write", "script", "transaction", "batches"])
+def test_a_pipeline_writes_nothing_after_a_write_that_may_be_lost(make_node: MakeNode, rest: list[list[Any]]) -> None:
+    nodes = proxies.form(make_node, cluster_require_full_coverage="no")
+    with connect(nodes[2]) as client, concurrent.futures.ThreadPoolExecutor(1) as threads:
+        nodes[0].call("CLIENT", "PAUSE", 60000, "WRITE")
+        sent = threads.submit(client.pipeline, [["SET", "{b}row", 1], *rest])
+        proxies.await_blocked(nodes[0])
+        nodes[0].kill()
+        first, *others = sent.result()
+        assert str(first).startswith("INDOUBT The write may or may not")
+        for (name, *_), reply in zip(rest, others):
+            is_refused = "INDOUBT The command had no effect" in str(reply)
+            assert is_refused == (name not in ("GET", "MULTI") and reply != b"QUEUED"), (name, reply)
+        assert client.call("RPUSH", "{c}jobs", 1) == 1
+
+
 def test_a_locked_key_does_not_expire(make_node: MakeNode) -> None:
     stage = Stage(make_node, "decided", [], notify_keyspace_events="Ex")
     participant, witness = stage.roles["participant"], stage.locked + "-later"
@@ -189,6 +225,42 @@ def test_all_parts_run_as_of_the_same_time(make_node: MakeNode) -> None:
         await_that(lambda: transfers.pending([stage.roles["decider"]]) == [(0, 1)])
         thaw(stage.roles["participant"])
         assert running.result() == [1, 1]
+
+
+def test_a_watched_key_that_expires_before_the_decision_has_changed(make_node: MakeNode) -> None:
+    stage = Stage(make_node, "prepared", [])
+    participant, decider = stage.roles["participant"], stage.roles["decider"]
+    deadline = int(participant.call("TIME")[0]) + 2
+    participant.call("SET", stage.locked, 41, "EXAT", deadline)
+    with concurrent.futures.ThreadPoolExecutor(1) as threads, decider.client() as clock:
+        running = stage.send(threads, [["WATCH", stage.locked], ["MULTI"], *(["INCR", key] for key in KEYS), ["EXEC"]])
+        participant.freeze()  # It would abort the transaction.
+        await_that(lambda: int(clock.call("TIME")[0]) > deadline)
+        parts = decider.info("stats")["proxy_total_parts"]
+        thaw(stage.halting)
+        assert not happens_within(lambda: decider.info("stats")["proxy_total_parts"] != parts, 0.5)
+        thaw(participant)
+        assert running.result() is None
+
+
+def test_a_stuck_transaction_stops_only_what_may_use_its_keys(make_node: MakeNode) -> None:
+    stage = Stage(make_node, "decided", [], cluster_require_full_coverage="no", proxy_retry_timeout=1000)
+    participant, neighbor = stage.roles["participant"], stage.locked + "-other"
+    far = next(name for name in map("{%d}".__mod__, range(99)) if harness.owner(stage.nodes, name) is participant)
+    increment = "return redis.call('INCR', KEYS[1] .. ':id') + redis.call('INCR', ARGV[1])"
+    with concurrent.futures.ThreadPoolExecutor(1) as threads:
+        stage.begin(threads)
+        stage.roles["decider"].freeze()
+        stage.halting.kill()
+    stage.halting.start()
+    with participant.client() as client:
+        assert client.pipeline([["WATCH", neighbor], ["MULTI"], ["SORT", neighbor], ["EXEC"]])[-1] == [[]]
+        assert client.call("EVAL", increment, 1, far, far) == 2
+        assert "A key is locked" in proxies.error_of(client, "EVAL", increment, 1, far, stage.locked)
+        assert "A key is locked" in proxies.error_of(client, "EVAL", "return redis.call('FLUSHDB')", 1, far)
+        assert client.pipeline([["WATCH", stage.locked], ["MULTI"], ["GET", neighbor], ["EXEC"]])[-1].code == "TRYAGAIN"
+    thaw(stage.roles["decider"])
+    assert read(stage.halting) == [b"1"] * 2
 
 
 @pytest.mark.slow

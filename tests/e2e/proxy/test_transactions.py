@@ -4,6 +4,7 @@ import concurrent.futures
 import socket
 import struct
 import threading
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -100,6 +101,26 @@ def test_racing_watchers_lose_no_update(nodes: Nodes) -> None:
         list(threads.map(increment, nodes))
     with connect(nodes[0]) as client:
         assert client.call("MGET", *counters) == [b"%d" % (each * len(nodes))] * 3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("hot", ["abc", "a", "b", "c"])
+def test_contention_is_no_error(make_node: MakeNode, hot: str) -> None:
+    """Each client writes the hot keys, and keys of its own on the other shards, for longer than the timeout."""
+    nodes = proxies.form(make_node, proxy_retry_timeout=2000, **proxies.DEFAULTS)
+    clients, end = 400, time.monotonic() + 5
+
+    def write(number: int) -> int:
+        names, done = [tag if tag in hot else "{%s}%d" % (tag, number) for tag in TAGS], 0
+        with connect(nodes[number % 3]) as client:
+            while time.monotonic() < end:
+                assert isinstance(reply := multi(client, *(["INCR", name] for name in names)), list), reply
+                done += 1
+        return done
+
+    with concurrent.futures.ThreadPoolExecutor(clients) as threads, connect(nodes[0]) as client:
+        total = sum(threads.map(write, range(clients)))
+        assert client.call("MGET", *hot) == [b"%d" % total] * len(hot)
 
 
 @pytest.mark.parametrize("odd", range(3))
@@ -216,6 +237,46 @@ def test_a_flush_is_not_starved_and_a_blocked_client_is_served(nodes: Nodes) -> 
             with node.client() as client:
                 assert client.pipeline([["SELECT", 1], ["FLUSHDB"]]) == [b"OK"] * 2
             await_more()
+
+
+@pytest.mark.parametrize("queue", keys("queue"))
+def test_a_pipeline_serves_blocked_clients_after_each_command(nodes: Nodes, queue: str) -> None:
+    rows = [["SET", name, 1] for name in keys("row") * 2]
+    with connect(nodes[0]) as waiter, connect(nodes[1]) as client:
+        waiter.send("BLPOP", queue, 0)
+        proxies.await_blocked(harness.owner(nodes[:3], queue))
+        assert client.pipeline([*rows, ["RPUSH", queue, "job"], ["DEL", queue], *rows])[len(rows):][:2] == [1, 0]
+        assert waiter.reply() == [queue.encode(), b"job"]
+
+
+@pytest.mark.parametrize("frame", [[], [["MULTI"], ["EXEC"]]], ids=["pipeline", "transaction"])
+def test_a_client_need_not_read_its_replies(nodes: Nodes, frame: list[list[Any]]) -> None:
+    """The first reply makes the client's system reset the connection."""
+    with connect(nodes[0]) as reader:
+        for number in range(20):
+            names = [name for row in range(4) for name in keys("%d-%d" % (number, row))]
+            with socket.create_connection(("127.0.0.1", nodes[number % 4].directives["proxy_port"])) as leaver:
+                commands = [*frame[:1], *(["SET", name, 1] for name in names), *frame[1:]]
+                leaver.sendall(b"".join(" ".join(map(str, words)).encode() + b"\r\n" for words in commands))
+            await_that(lambda: reader.call("EXISTS", *names) == len(names))
+
+
+@pytest.mark.parametrize("frame", [[], [["MULTI"], ["EXEC"]]], ids=["pipeline", "transaction"])
+def test_one_command_that_lacks_memory_does_not_divide_another(make_node: MakeNode, frame: list[list[Any]]) -> None:
+    nodes = proxies.form(make_node, maxmemory="60mb")
+    with connect(nodes[0]) as client:
+        for tag in TAGS:
+            names, rows = keys(tag), [["SET", name, 1] for name in keys("row") * 2]
+            replies = client.pipeline([*frame[:1], *rows, ["BF.RESERVE", "{%s}big" % tag, 0.0001, 50_000_000],
+                                       ["MSET", *pairs(names, 1)], *([] if frame else rows), *frame[1:]])
+            failures = [reply.code for reply in (replies[-1] if frame else replies) if reply != b"OK"]
+            assert failures == ["OOM"] and client.call("EXISTS", *names) == 3
+
+
+def test_exec_with_an_argument_ends_the_transaction(nodes: Nodes) -> None:
+    with connect(nodes[0]) as client:
+        *_, refusal, after = client.pipeline([["MULTI"], ["SET", "a", 1], ["EXEC", "now"], ["GET", "a"]])
+        assert (refusal.code, after) == ("EXECABORT", None)
 
 
 @pytest.mark.core

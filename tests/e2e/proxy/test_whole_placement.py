@@ -107,6 +107,14 @@ def test_a_change_discards_a_transaction_that_has_queued_its_select(make_node: M
         assert client.call("GET", "b") == b"kept"
 
 
+def test_keys_that_are_watched_in_another_database_cannot_join_a_transaction(make_node: MakeNode) -> None:
+    with proxies.connect(filled(make_node)[0]) as client:
+        watch, select, write = ["WATCH", "a"], ["SELECT", 1], [["MULTI"], ["SET", "b", 1], ["EXEC"]]
+        *_, refusal, end = client.pipeline([watch, select, *write])
+        assert "send SELECT before WATCH" in str(refusal) and end.code == "EXECABORT"
+        assert client.pipeline([select, watch, *write])[-1] == [b"OK"]
+
+
 def test_a_change_waits_for_a_frozen_node_that_has_keys(make_node: MakeNode) -> None:
     nodes = proxies.form(make_node, cluster_node_timeout=60000)
     with whole.connect(nodes[0]) as client, proxies.connect(nodes[0]) as other:
