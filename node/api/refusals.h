@@ -42,13 +42,10 @@ inline std::string InDoubt(std::string_view error, std::string_view prefix = kIn
 // CLUSTERDOWN.
 inline constexpr std::string_view kPipelineInDoubt =
     "INDOUBT The command had no effect, but writes in the same pipeline may have taken effect:";
-inline std::string AfterDoubtfulWrite() { return std::string(kPipelineInDoubt) + " an earlier one may have been lost"; }
 inline std::string IndexesMayRemain(const absl::Status& why) {
   return std::string("INDOUBT The keys have been deleted, but the search indexes may remain (").append(TextOf(why)) +
          ")";
 }
-inline constexpr char kKeyLocked[] =
-    "TRYAGAIN A key is locked by a transaction that waits for another shard: see CLUSTER DOCTOR";
 inline constexpr std::string_view kDeposed = "CLUSTERDOWN this node is no longer the elected primary of its shard";
 inline constexpr std::string_view kQuorumOverdue =
     "CLUSTERDOWN an in-sync copy has not answered, and could not be removed: see CLUSTER DOCTOR";

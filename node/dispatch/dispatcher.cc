@@ -102,9 +102,18 @@ void Dispatcher::OnArrive(ClientSession& s) {
 
 size_t Dispatcher::OnInput(ClientSession& s, char* data, size_t size) {
   parts_.loop->RefreshConfig();
+  if (s.locked_since_ms != 0 && s.exec == nullptr && HasGivenUp(s.fd, parts_.loop->now_mono_ms() - s.locked_since_ms))
+      [[unlikely]] {
+    s.Close(/*after_replies=*/true);
+    return size;
+  }
   size_t done = 0;
   if (s.exec == nullptr || ContinueExec(s)) done = ExecuteInput(s, data, size);
-  if (done != 0) s.waiting_since_ms = 0;
+  if (done != 0) s.waiting_since_ms = s.locked_since_ms = 0;
+  if (s.park == Park::kProgress && s.locked_since_ms == 0 &&
+      std::ranges::any_of(shards_.hosts(), &ShardHost::has_transactions)) [[unlikely]] {
+    s.locked_since_ms = parts_.loop->now_mono_ms();
+  }
   locks_.UnlockAll();
   parts_.loop->FlushWakes();
   return done;

@@ -54,8 +54,16 @@ PartStatus WriteStatusAlone(PartStatus status, ReplyWriter* reply, std::string_v
 
 bool LogsNote(PartVerb verb) { return verb == PartVerb::kPrepare || verb == PartVerb::kDecide; }
 
-// A unit serves blocked clients only at its end, but a pipeline must do so after each command. That makes no difference
-// if the slot's commands are all the same, such as pushes.
+// The notes of a transaction that only reads are no writes of its client, so min-replicas-to-write does not apply.
+LogPoints EndUnitOf(const PartRequest& request, const ShardWork& work, Executor& executor) {
+  LogPoints points = executor.EndUnit(work);
+  const bool only_reads = !request.id.empty() && PendingTransactions::CountParts(request.id) == 0;
+  for (LogPoint& point : points) point.write = point.write && !only_reads;
+  return points;
+}
+
+// A unit serves blocked clients only at its end, but a pipeline must do so after each command. If the slot's commands
+// are all the same, such as pushes, the result is that of a client that has blocked a moment later.
 bool MayPassBlockedClient(const ShardWork& work, const BlockedClients& blocked) {
   return std::ranges::adjacent_find(work.queued, std::not_equal_to(), &QueuedCall::spec) != work.queued.end() &&
          (blocked.MayHavePop(work.slot, std::nullopt) || blocked.MayNeedExclusive(work.slot, std::nullopt));
@@ -144,7 +152,7 @@ Outcome PartRunner::Admit(ClientSession& s, const PartRequest& request, Part& pa
   }
 
   status = RunAdmitted(s, request, part, by_slot, reply.writer());
-  LogPoints points = parts_.executor->EndUnit(*work);
+  LogPoints points = EndUnitOf(request, *work, *parts_.executor);
   parts_.blocking->ServeHeld();
   if (status == PartStatus::kOutdated || status == PartStatus::kLarge) points.clear();
   if (status == PartStatus::kOk && request.watched && request.verb != PartVerb::kPrepare)
@@ -161,6 +169,8 @@ PartStatus PartRunner::CheckCoverage(const PartRequest& request, std::string* om
     if (routing.given().any() || !request.coverage.starts_with(SlotsDigest(topology.me())))
       return PartStatus::kOutdated;
     if (LogsNote(request.verb) && host->state().key_lock_waits.drains_any()) return PartStatus::kLocked;
+    // A MIGRATE that is under way may be waiting for this transaction's lock on its target.
+    if (request.hurries && host->state().holds.any()) return PartStatus::kLocked;
     bool moving = false;
     for (const auto* const moves : {&topology.migrating, &topology.importing}) {
       for (const bus::SlotMove& move : *moves) {
@@ -411,7 +421,7 @@ LogPoints PartRunner::RunPrepared(ClientSession& s, const PartRequest& request, 
   WritePartHead(PartStatus::kOk, part.pieces.size(), reply);
   reply->Array(0);
   RunPieces(s, caller, part, SIZE_MAX, reply);
-  LogPoints points = parts_.executor->EndUnit(work);
+  LogPoints points = EndUnitOf(request, work, *parts_.executor);
   parts_.blocking->ServeHeld();
   if (request.watched) parts_.transactions->Discard(s);
   return points;

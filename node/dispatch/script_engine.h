@@ -23,7 +23,7 @@ class ScriptEngine {
     bool keeps_state = false;  // it needs ShardSet::lua_state_lock
 
     Reach reach() const {
-      return keeps_to_keys ? Reach::kNamedKeys : keeps_to_slots || !may_cross ? Reach::kSlot : Reach::kBeyondSlot;
+      return keeps_to_keys ? Reach::kNamedKeys : keeps_to_slots || !may_cross ? Reach::kSlot : Reach::kAnyKey;
     }
   };
   // For EVAL, FCALL and their variants. May compile the script, so it must not be called while one is running.

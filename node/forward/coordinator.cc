@@ -311,8 +311,8 @@ Coordinator::Next Coordinator::OnPrepare(Verdict verdict) {
 }
 
 Coordinator::Next Coordinator::OnDecide(Verdict verdict) {
-  // Only the decider's shard knows the outcome now, and the participants will ask it.
-  if (verdict == Verdict::kInDoubt) return operation_.only_reads() ? Retry(Verdict::kUnavailable) : Result::kInDoubt;
+  // Only the decider's shard knows the outcome now, and the participants will ask it. A read has no outcome.
+  if (verdict == Verdict::kInDoubt) return operation_.only_reads() ? Abort(Verdict::kUnavailable) : Result::kInDoubt;
   if (verdict != Verdict::kOk) return Abort(verdict);
   storage::KillPoint("transaction.decided");
   failures_ = 0;

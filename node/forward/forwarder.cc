@@ -142,6 +142,7 @@ void Forwarder::Tick() {
   if (!is_entry()) return;
   NoteAlive();
   if (context_.stalls.IsOpen(now)) CloseDepartedClients();
+  ForEachClient([](ProxyClient& client) { client.queue().CancelAbandonedWrites(); });
   OnTopology();
   peers_->Tick(elapsed_ms);
   inquiries_.Tick();

@@ -1,5 +1,7 @@
 #include "node/forward/proxy_client.h"
 
+#include <sys/ioctl.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -16,16 +18,32 @@
 namespace skein::node {
 
 std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::string_view input) {
-  if (queue_.in_doubt()) [[unlikely]] {
+  if (queue_.refuses_writes()) [[unlikely]] {
     if (spanning_ != nullptr || !queue_.empty()) return Await(/*until_empty=*/true);
-    queue_.set_in_doubt(rest_of_pipeline_ != 0);
+    if (rest_of_pipeline_ == 0) queue_.set_in_doubt(false);
   }
+  if (refused_watch_ == RefusedWatch::kReported) [[unlikely]] {
+    if (spanning_ != nullptr || !queue_.empty()) return Await(/*until_empty=*/true);
+    Discard();
+  }
+  if (spanning_ == nullptr && queue_.empty()) queue_.BeginWait();
   const size_t size = p.end - p.begin;
   const std::optional<Outcome> outcome = Dispatch(p, argv, input);
+  if (outcome == Outcome::kAgain) return outcome;
   // What has arrived since the doubtful write is no part of its pipeline, unless that ended inside a command.
-  if (outcome != Outcome::kAgain)
-    rest_of_pipeline_ = (queue_.in_doubt() && size <= rest_of_pipeline_ ? rest_of_pipeline_ : input.size()) - size;
+  rest_of_pipeline_ = (queue_.refuses_writes() && size <= rest_of_pipeline_ ? rest_of_pipeline_ : input.size()) - size;
+  // A large request is read exactly up to its end.
+  constexpr size_t kLeastReadAlone = size_t{16} << 10;
+  if (rest_of_pipeline_ == 0 && size >= kLeastReadAlone && !queue_.refuses_writes() && HasUnreadInput()) [[unlikely]]
+    rest_of_pipeline_ = 1;
+  if (refused_watch_ == RefusedWatch::kFirst) [[unlikely]]
+    ReviewRefusedWatch(input.size() - size);
   return outcome;
+}
+
+bool ProxyClient::HasUnreadInput() const {
+  int bytes = 0;
+  return (s_.tls != nullptr && s_.tls->stream->pending() != 0) || (ioctl(s_.fd, FIONREAD, &bytes) == 0 && bytes > 0);
 }
 
 std::optional<Outcome> ProxyClient::Dispatch(const Prepared& p, Args argv, std::string_view input) {
@@ -53,10 +71,10 @@ std::optional<Outcome> ProxyClient::Dispatch(const Prepared& p, Args argv, std::
     if (const uint32_t id = CurrentDatabaseId(routing.topology(), s_.st.db); id != s_.st.db) return Reselect(id);
   }
   const Command c = CommandOf(p, argv, input);
-  if (queue_.in_doubt() && (transaction_ != nullptr ? p.info->word == TransactionWord::kExec : c.writes()))
+  if (queue_.refuses_writes() && (transaction_ != nullptr ? p.info->word == TransactionWord::kExec : c.writes()))
       [[unlikely]] {
     ++p.info->forwarded;
-    return Refuse(c, AfterDoubtfulWrite());
+    return Refuse(c, queue_.WriteRefusal());
   }
   const Route route = c.policy.route;
   const bool local = route == Route::kLocal || route == Route::kConnection || route == Route::kUnsubscribe;
@@ -144,7 +162,7 @@ Outcome ProxyClient::Refuse(const Command& c, std::string_view error) {
   } else if (transaction_ != nullptr) {
     transaction_->broken = true;
   } else if (c.p.info->word == TransactionWord::kWatch) {
-    watch_refused_ = true;
+    refused_watch_ = NextRefusedWatch();
   }
   Buffer reply;
   s_.Write(&reply, [&](ReplyWriter& writer) { writer.Error(std::string(prefix).append(error)); });
@@ -335,8 +353,9 @@ Outcome ProxyClient::SendWait(const Command& c) {
 // ---- Relay
 
 bool ProxyClient::movable() const {
-  return queue_.empty() && spanning_ == nullptr && transaction_ == nullptr && !watching() && !watch_refused_ &&
-         inquiry_ == nullptr && remotes_ == nullptr && queue_.tracking() == nullptr && !queue_.in_doubt();
+  return queue_.empty() && spanning_ == nullptr && transaction_ == nullptr && !watching() &&
+         refused_watch_ == RefusedWatch::kNone && inquiry_ == nullptr && remotes_ == nullptr &&
+         queue_.tracking() == nullptr && !queue_.refuses_writes();
 }
 
 size_t ProxyClient::memory() const {

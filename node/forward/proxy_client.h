@@ -62,12 +62,21 @@ class ProxyClient final : public ScheduledRelay {
     bool writes() const { return HasEffect(spec) && (spec.scope != Scope::kSession || p.info->publishes); }
   };
 
+  // After a refused WATCH, the next EXEC fails, because the client may have sent it without reading the error.
+  enum class RefusedWatch : uint8_t {
+    kNone,
+    kFirst,     // It was the client's only WATCH, so this lasts only until the end of its pipeline.
+    kReported,  // That pipeline has ended. Libraries send no UNWATCH before they use the connection again.
+    kOneOfSeveral,
+  };
+
   struct Inspection {
     bool publishes = false;                    // it may run PUBLISH
     std::shared_ptr<Script> script = nullptr;  // of an EVALSHA, if it is known
   };
 
   std::optional<Outcome> Dispatch(const Prepared& p, Args argv, std::string_view input);
+  bool HasUnreadInput() const;
   Command CommandOf(const Prepared& p, Args argv, std::string_view input) const;
   // Switches the client to the new ID of its selected database, which has become whole or sharded.
   Outcome Reselect(uint32_t id);
@@ -112,6 +121,12 @@ class ProxyClient final : public ScheduledRelay {
   // ---- Transactions (proxy_client_multi.cc)
   Outcome OnTransactionCommand(const Command& c);
   Outcome Watch(const Command& c);
+  // The state after a WATCH that is refused now.
+  RefusedWatch NextRefusedWatch() const {
+    return watching() || refused_watch_ != RefusedWatch::kNone ? RefusedWatch::kOneOfSeveral : RefusedWatch::kFirst;
+  }
+  // `waiting_input`: the bytes that have been read, but not executed.
+  void ReviewRefusedWatch(size_t waiting_input);
   Outcome Queue(const Command& c);
   // The error if the command cannot be queued, or "".
   std::string CheckQueued(const Command& c) const;
@@ -131,8 +146,7 @@ class ProxyClient final : public ScheduledRelay {
   SlotSpan watched_;
   SlotSpan watched_placements_;                // of the databases of the watched keys, if there are any
   std::unique_ptr<SpanningRequest> spanning_;  // later commands join it or wait for it
-  // WATCH was refused. The next EXEC fails, because the client may not have read the error.
-  bool watch_refused_ = false;
+  RefusedWatch refused_watch_ = RefusedWatch::kNone;
   std::unique_ptr<RemoteSubscribers> remotes_;  // null until the client first needs one
   bool prunes_remotes_ = false;
   size_t rest_of_pipeline_ = 0;  // the bytes of input that arrived together with the commands so far

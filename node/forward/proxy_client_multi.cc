@@ -62,7 +62,7 @@ Outcome ProxyClient::OnTransactionCommand(const Command& c) {
 void ProxyClient::Discard() {
   transaction_.reset();
   s_.st.queued = -1;
-  watch_refused_ = false;
+  refused_watch_ = RefusedWatch::kNone;
   if (watching()) queue_.EndWatch(/*used=*/false);
   watched_ = {};
 }
@@ -75,6 +75,8 @@ Outcome ProxyClient::Watch(const Command& c) {
   }
   if (all.several && !context_->peers->all_run_parts()) return Refuse(c, kProxyCrossSlot);
   if (!queue_.empty()) return Await(/*until_empty=*/true);
+  const RefusedWatch if_refused = NextRefusedWatch();
+  if (refused_watch_ != RefusedWatch::kNone) refused_watch_ = if_refused;
   watched_placements_ = (watching() ? watched_placements_ : SlotSpan()).With(PlacementOf(s_.st.db));
   watched_ = all;
   const auto watch = [](RequestPart& part, uint16_t slot) {
@@ -90,12 +92,18 @@ Outcome ProxyClient::Watch(const Command& c) {
   } else {
     watch(queue_.AddPart(c.text), own.first);
   }
-  // If it fails, the transaction is aborted: the client may have sent it without reading this reply.
-  queue_.RunAlone([this](std::string_view reply) {
-    if (reply.starts_with('-')) watch_refused_ = true;
+  queue_.RunAlone([this, if_refused](std::string_view reply) {
+    if (!reply.starts_with('-')) return;
+    refused_watch_ = if_refused;
+    ReviewRefusedWatch(s_.query_buffer_used());
   });
   queue_.Submit(std::move(plan));
   return Outcome::kDone;
+}
+
+void ProxyClient::ReviewRefusedWatch(size_t waiting_input) {
+  if (refused_watch_ == RefusedWatch::kFirst && transaction_ == nullptr && waiting_input == 0 && !HasUnreadInput())
+    refused_watch_ = RefusedWatch::kReported;
 }
 
 std::string ProxyClient::CheckQueued(const Command& c) const {
@@ -147,7 +155,7 @@ Outcome ProxyClient::Exec(const Command& c) {
   const bool atomic = !t.staying.several && context_->peers->all_run_parts();
   if (t.broken) {
     queue_.Answer("-EXECABORT Transaction discarded because of previous errors.\r\n");
-  } else if (watch_refused_) {
+  } else if (refused_watch_ != RefusedWatch::kNone) {
     queue_.Answer("-EXECABORT Transaction discarded because its WATCH was refused.\r\n");
   } else if (watching() && (!queue_.watch_intact() || (!t.slots.several && queue_.WatchingNodes().size() != 1))) {
     queue_.Answer(s_.st.resp == 3 ? "_\r\n" : "*-1\r\n");

@@ -288,7 +288,7 @@ void RequestQueue::CloseIdleChannels() {
 void RequestQueue::CloseChannels() {
   CloseLanes([this](Lane& lane) {
     // A part that is still waiting for its locks must not take them any more.
-    if (coordinated_ && !lane.sent.empty() && !at(lane.sent.front()).write) lane.channel->Cancel();
+    if (!lane.sent.empty() && (given_up_ || (coordinated_ && !at(lane.sent.front()).write))) lane.channel->Cancel();
     return true;
   });
   order_.Close();
@@ -393,6 +393,7 @@ void RequestQueue::KeepStepReplies() {
 }
 
 void RequestQueue::PopRequest() {
+  if (parts_.front().kind != PartKind::kStep) EndWait();
   for (uint32_t left = parts_.front().count; left > 0; --left, ++first_) {
     RequestPart& part = parts_.front();
     held_ -= part.reply.size();

@@ -59,9 +59,15 @@ class RequestQueue {
   // Sends the parts that have been added, unless the client has been dropped because one did not fit in memory.
   void Submit(std::unique_ptr<ReplyPlan> plan = nullptr);
 
-  // Set when a write gets INDOUBT. The later writes of its pipeline may rely on it, so they must not run.
-  bool in_doubt() const { return in_doubt_; }
+  // ---- Writes that must not run: the rest of a pipeline after INDOUBT, and all after the client has given up
+  bool refuses_writes() const { return in_doubt_ || given_up_; }
+  std::string WriteRefusal() const;
   void set_in_doubt(bool yes) { in_doubt_ = yes; }
+  // Call when the client begins to wait, and whenever one of its requests has ended.
+  void BeginWait() { waits_since_ms_ = context_->loop->now_mono_ms(); }
+  void EndWait();
+  // Closes the client if it has given up, so that the owners drop its writes that have not started.
+  void CancelAbandonedWrites();
 
   // ---- Steps
   // While this is set, an empty queue schedules the session instead of resuming it, and is not idle.
@@ -222,7 +228,8 @@ class RequestQueue {
   std::unique_ptr<ProxyTracking> tracking_;
 
   bool coordinated_ = false, alone_ = false, awaits_empty_ = false, starved_ = false, counted_as_blocked_ = false;
-  bool in_doubt_ = false;
+  bool in_doubt_ = false, given_up_ = false;
+  int64_t waits_since_ms_ = 0;
   std::function<void(std::string_view)> on_reply_;
 
   // The number of attempts since the last progress, and the times of the first and the last attempt.

@@ -191,10 +191,28 @@ bool RequestQueue::IsWaitOver(int64_t since_ms) const {
 }
 
 bool RequestQueue::MustStopWaiting(int64_t since_ms) const {
-  constexpr int64_t kLeastPatienceMs = 250;
-  if (context_->loop->now_mono_ms() - since_ms <= kLeastPatienceMs) return false;
-  // A client that has timed out and disconnected may repeat its write, so this one must not run later.
-  return context_->loop->draining() || !ConnectionProbe(s_.fd).Connected();
+  const int64_t waited_ms = context_->loop->now_mono_ms() - since_ms;
+  return (context_->loop->draining() && waited_ms > kLeastClientPatienceMs) || HasGivenUp(s_.fd, waited_ms);
+}
+
+std::string RequestQueue::WriteRefusal() const {
+  if (in_doubt_) return std::string(kPipelineInDoubt) + " an earlier one may have been lost";
+  return "TRYAGAIN The write has not run, because the client closed its connection while it was waiting";
+}
+
+void RequestQueue::EndWait() {
+  const int64_t now = context_->loop->now_mono_ms();
+  given_up_ = given_up_ || HasGivenUp(s_.fd, now - std::exchange(waits_since_ms_, now));
+}
+
+void RequestQueue::CancelAbandonedWrites() {
+  const int64_t waited_ms = context_->loop->now_mono_ms() - waits_since_ms_;
+  if (in_flight_ == 0 || s_.st.blocked || waited_ms <= kLeastClientPatienceMs) return;
+  bool writes = false;
+  for (size_t i = 0; i < parts_.size(); ++i) writes |= parts_[i].write && parts_[i].state == RequestPart::State::kSent;
+  if (!writes || !HasGivenUp(s_.fd, waited_ms)) return;
+  given_up_ = true;
+  s_.Close(/*after_replies=*/false);
 }
 
 void RequestQueue::FailUnrepeatable() {
@@ -218,8 +236,8 @@ void RequestQueue::FailUnrepeatable() {
     } else if (part.slot != storage::kNoSlot && (overtaken[part.slot] || later_write)) {
       Fail(number, ErrorReply(std::string(kPipelineInDoubt) + " the primary of its slot has failed"));
       CountFailure(at(number));
-    } else if (in_doubt_ && part.write && part.count == 1 && part.index == 0) {
-      Fail(number, ErrorReply(AfterDoubtfulWrite()));
+    } else if (refuses_writes() && part.write && part.count == 1 && part.index == 0) {
+      Fail(number, ErrorReply(WriteRefusal()));
       CountFailure(at(number));
     } else if (part.own_text != nullptr && part.own_text->empty()) {
       Fail(number, FinalError(part.reply.view()));  // the owner has used up the text that it was lent

@@ -53,7 +53,8 @@ bool SpanningRequest::Advance() {
       if (next_ == list_.commands().size() && kind_ == Kind::kBatch) return true;
       if (!queue_.empty()) return false;
       begun_ = true;
-      kind_ == Kind::kBatch&& queue_.in_doubt() && list_.commands()[next_].write ? RefuseNext() : BeginRange();
+      const bool refused = kind_ == Kind::kBatch && queue_.refuses_writes() && list_.commands()[next_].write;
+      refused ? RefuseNext() : BeginRange();
       continue;
     }
     const Coordinator::Result result = index_drop_.valid() ? Coordinator::Result::kDone : coordinator_->Advance();
@@ -66,7 +67,7 @@ bool SpanningRequest::Advance() {
 }
 
 void SpanningRequest::RefuseNext() {
-  queue_.Answer("-" + AfterDoubtfulWrite() + "\r\n");
+  queue_.Answer("-" + queue_.WriteRefusal() + "\r\n");
   ++context_.loop->stats().proxy_failures;
   ++next_;
 }
@@ -77,7 +78,7 @@ void SpanningRequest::BeginRange() {
     commands = commands.first(1);
   } else if (kind_ == Kind::kBatch) {
     commands = WithFewReadsAmongWrites(commands.first(std::min(commands.size(), most_)));
-    if (queue_.in_doubt()) commands = {commands.begin(), std::ranges::find_if(commands, &ListedCommand::write)};
+    if (queue_.refuses_writes()) commands = {commands.begin(), std::ranges::find_if(commands, &ListedCommand::write)};
     const auto& owner = context_.peers->topology().owner;
     const auto differ = [&](const ListedCommand& a, const ListedCommand& b) {
       return a.split || b.split || owner[a.slot] != owner[b.slot];
@@ -146,6 +147,7 @@ void SpanningRequest::Finish(Coordinator::Result result) {
   if (result == Coordinator::Result::kInDoubt && coordinator_->error().substr(1).starts_with(kInDoubt))
     queue_.set_in_doubt(true);
   if (kind_ == Kind::kWatchedTransaction) queue_.EndWatch(/*used=*/done);
+  queue_.EndWait();
   coordinator_.reset();
   operation_.reset();
 }

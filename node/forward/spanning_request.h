@@ -42,7 +42,7 @@ class SpanningRequest {
   }
 
  private:
-  // Answers a write that follows a doubtful one.
+  // Answers a write that the queue refuses.
   void RefuseNext();
   // Chooses the next commands of a batch, and starts them.
   void BeginRange();

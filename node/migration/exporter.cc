@@ -220,7 +220,7 @@ absl::Status Exporter::AwaitTransactions() {
   const bool last = worker_.board().topology()->me().slot_count == slots_->count();
   const MigrationWorker::ShardStep drain = [this, last](const MigrationParts&, ShardHost& host) {
     host.state().key_lock_waits.Drain(slots_);
-    return CheckTransactionsAllowHandOver(host.shard()->transactions(), *slots_, last);
+    return CheckTransactionsAllowHandOver(host.shard()->transactions(), *slots_, /*with_keys=*/true, last);
   };
   // The first pass stops new transactions on all storage shards.
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) worker_.OnShard(shard, drain).IgnoreError();

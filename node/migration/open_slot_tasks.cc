@@ -239,11 +239,11 @@ absl::Status SurveyHandOver(MigrationWorker& worker, bus::SetSlotCommand* comman
     command->session = move != nullptr ? move->session : 0;
     if (command->keys_in_slot != 0 || command->session == 0) return absl::OkStatus();
     last = topology.migrating.size() >= topology.me().slot_count;
-    return CheckTransactionsAllowHandOver(host.shard()->transactions(), slots, /*last=*/false);
+    return CheckTransactionsAllowHandOver(host.shard()->transactions(), slots, /*with_keys=*/false, /*last=*/false);
   }));
   for (uint32_t shard = 0; last && shard < worker.shards(); ++shard) {
     SKEIN_STEP(worker.OnShard(shard, [&](const MigrationParts&, ShardHost& host) {
-      return CheckTransactionsAllowHandOver(host.shard()->transactions(), slots, last);
+      return CheckTransactionsAllowHandOver(host.shard()->transactions(), slots, /*with_keys=*/false, last);
     }));
   }
   return absl::OkStatus();

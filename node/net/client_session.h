@@ -250,6 +250,7 @@ class ClientSession final : public Session {
   DeferredCall deferred_call;
   Park park = Park::kNo;
   int64_t waiting_since_ms = 0;  // when the next command began to wait for a script or a key lock, or 0
+  int64_t locked_since_ms = 0;   // the same, but only while the node has a share in transactions that span shards
   bool script_restarts = false;  // its script starts again, with all storage shards
   bool caught_up = false;        // its running command has delivered the messages that precede it
   bool executing = false;        // the reply of one of its commands is being written

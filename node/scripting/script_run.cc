@@ -33,13 +33,6 @@ bool RefuseOtherSlot(ReplyWriter* reply, std::string_view why, bool forwarded) {
                 std::string(why) + ": declare one of its keys and give them all a common hash tag" + kOrWholeDatabase);
 }
 
-// Admission lets a script pass the locks of a stuck transaction outside its own slot. kNoSlot stands for any slot.
-bool MeetsKeyLocks(const ShardHost& host, uint16_t slot) {
-  const storage::PendingTransactions& locks = host.shared_shard().transactions();
-  return locks.any_locks() && host.shared_state().gate.is_primary() &&
-         (slot == storage::kNoSlot || locks.SlotLockedSince(slot).has_value());
-}
-
 const char* ErrorOf(Verdict verdict) {
   if (verdict == Verdict::kDown) return "ERR Script attempted to execute a command while the cluster is down";
   if (verdict != Verdict::kDownReadOnly) return "ERR Script attempted to access a non local key in a cluster node";
@@ -232,15 +225,7 @@ bool ScriptRun::MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter*
     return Use(shards_.OfSlot(*slot), reply);
   }
   if (spec.scope == Scope::kShard) return true;  // it only writes its error
-  const bool writes = (spec.flags & kFlagWrite) != 0;
-  return std::ranges::all_of(shards_.hosts(), [&](ShardHost* host) {
-    return Use(*host, reply) && (!writes || !MeetsKeyLocks(*host, storage::kNoSlot) || RefuseLocked(reply));
-  });
-}
-
-bool ScriptRun::RefuseLocked(ReplyWriter* reply) {
-  interrupted_ = interrupted_ || has_written();
-  return Refuse(reply, kKeyLocked);
+  return std::ranges::all_of(shards_.hosts(), [&](ShardHost* host) { return Use(*host, reply); });
 }
 
 bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t slot, ReplyWriter* reply) {
@@ -254,7 +239,6 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
   if (SharedLocks& shared = env_.locks->shared(); shared.active() && !shared.slots().Holds(slot))
     return ExceedSlots(slot, reply);
   if (!Holds(host) && !Join(host, reply)) return false;
-  if (slot != slot_ && MeetsKeyLocks(host, slot)) return RefuseLocked(reply);
   // In a slot that moves, a key that is not here may be at the other end. Those that it has declared were here, in
   // the database that it started in.
   const auto presence = [&] {
@@ -305,11 +289,10 @@ bool ScriptRun::Join(ShardHost& host, ReplyWriter* reply) {
     locks.MarkLong();
     if (!locks.Lock(host)) return Refuse(reply, "TRYAGAIN another script is using these keys");
   }
-  ShardWork work{call_.spec,   &JudgedAs(executor.unit().may_write ? uint32_t{kFlagMayReplicate} : 0),
-                 call_.caller, {},
-                 nullptr,      storage::kNoSlot,
-                 false};
-  work.reach = keys_.empty() && !storage::IsWhole(db()) ? Reach::kAnyKey : Reach::kBeyondSlot;
+  const ShardWork work{call_.spec,   &JudgedAs(executor.unit().may_write ? uint32_t{kFlagMayReplicate} : 0),
+                       call_.caller, {},
+                       nullptr,      storage::kNoSlot,
+                       false};
   const ShardDone admitted = restartable() ? admission::Check<admission::kAtJoin>(executor, work, &host, reply)
                                            : admission::Check<admission::kAtForcedJoin>(executor, work, &host, reply);
   if (admitted.how != WorkResult::kRan) {

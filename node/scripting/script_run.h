@@ -72,7 +72,6 @@ class ScriptRun final : public ScriptHost {
   bool MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter* reply);
   bool HasAddressSpace(const CommandSpec& spec, Words command, ReplyWriter* reply);
   bool MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter* reply);
-  bool RefuseLocked(ReplyWriter* reply);
   bool MayTouch(const CommandSpec& spec, std::string_view key, uint16_t slot, ReplyWriter* reply);
   // Selects the storage shard for the next command, and locks it if necessary.
   bool Use(ShardHost& host, ReplyWriter* reply);

@@ -2,7 +2,6 @@
 #ifndef SKEIN_NODE_SHARDS_ADMISSION_REQUEST_H_
 #define SKEIN_NODE_SHARDS_ADMISSION_REQUEST_H_
 
-#include "node/api/refusals.h"
 #include "node/config/check.h"
 #include "node/shards/executor.h"
 
@@ -103,11 +102,13 @@ struct Request : State {
   [[gnu::noinline]] bool MakeRoom() const { return memory().HasRoom(*host); }
   [[gnu::noinline]] bool StopsForKeyLocks() {
     const Routing& routing = *shard().gate.routing;
+    // A script that reaches another storage shard has not said which keys it needs there.
+    const bool joins = at == kAtJoin || at == kAtForcedJoin;
     const auto wait =
-        shard().key_lock_waits.Check(transactions(), routing, work, now_unix_ms(), ForwardTimeoutMs(config()));
+        shard().key_lock_waits.Check(transactions(), routing, work, joins, now_unix_ms(), ForwardTimeoutMs(config()));
     if (wait == KeyLockWaits::Verdict::kFree) return false;
     if (wait == KeyLockWaits::Verdict::kWait && at != kAtForcedJoin) return Hold();
-    return Refuse(kKeyLocked);
+    return Refuse("TRYAGAIN A key is locked by a transaction that waits for another shard: see CLUSTER DOCTOR");
   }
 
   // These record the decision, and return whether it is final. Refused is for an error that has been written already.

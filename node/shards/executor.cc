@@ -164,7 +164,7 @@ absl::Status Executor::MayLog(ShardHost& host) const {
   if (!write || !shared_.active()) {
     NoteUse(host);
     admission::State state{*this, &host, work.slot, work.caller.db, !write, !work.queued.empty()};
-    state.any_key = work.reach >= Reach::kBeyondSlot;
+    state.any_key = work.reach == Reach::kAnyKey;
     if (work.slot == storage::kNoSlot || !IsClear<admission::kAnyCommand>(state) ||
         (write && !IsClear<admission::kWrite>(state)))
       return admission::Check<admission::kAtStart>(*this, work, &host, reply);

@@ -61,15 +61,11 @@ class LockConflicts {
 }  // namespace
 
 KeyLockWaits::Verdict KeyLockWaits::Check(const storage::PendingTransactions& locks, const Routing& routing,
-                                          const ShardWork& work, int64_t now_unix_ms, int64_t timeout_ms) const {
+                                          const ShardWork& work, bool any_key, int64_t now_unix_ms,
+                                          int64_t timeout_ms) const {
   LockConflicts conflicts(locks);
-  // Few scripts do leave their slot, so a stuck transaction must not stop them all. ScriptRun keeps them from its
-  // slots.
-  if (work.reach == Reach::kAnyKey || (work.reach == Reach::kBeyondSlot && !locks.HasStuckPart(now_unix_ms))) {
-    conflicts.AddAll();
-  } else if (work.reach != Reach::kNamedKeys) {
-    conflicts.AddSlot(work.slot);
-  }
+  if (any_key || work.reach == Reach::kAnyKey) conflicts.AddAll();
+  if (work.reach == Reach::kSlot) conflicts.AddSlot(work.slot);
   if (work.queued.empty()) conflicts.AddCall({work.spec, work.argv}, work.slot, routing);
   for (const QueuedCall& call : work.queued) conflicts.AddCall(call, work.slot, routing);
   if (!conflicts.since().has_value()) return Verdict::kFree;

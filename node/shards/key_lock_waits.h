@@ -19,8 +19,8 @@ class KeyLockWaits {
   enum class Verdict : uint8_t { kFree, kWait, kOverdue };
 
   // ---- With the storage shard's lock in either mode
-  // A lock that is older than `timeout_ms` is overdue.
-  Verdict Check(const storage::PendingTransactions& locks, const Routing& routing, const ShardWork& work,
+  // `any_key` overrides the reach of the work. A lock that is older than `timeout_ms` is overdue.
+  Verdict Check(const storage::PendingTransactions& locks, const Routing& routing, const ShardWork& work, bool any_key,
                 int64_t now_unix_ms, int64_t timeout_ms) const;
 
   // ---- With the exclusive lock

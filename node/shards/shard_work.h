@@ -31,8 +31,7 @@ uint32_t DatabaseAfter(const QueuedCall& call, uint32_t db, const Config& config
 bool UsesUndeclaredKeys(const QueuedCall& call, uint32_t db, const Config& config);
 
 // What a script or a transaction may use besides the keys that its commands name.
-// kBeyondSlot is for a script that has keys, and is allowed to use other slots of the node too.
-enum class Reach : uint8_t { kNamedKeys, kSlot, kBeyondSlot, kAnyKey };
+enum class Reach : uint8_t { kNamedKeys, kSlot, kAnyKey };
 
 struct ShardWork {
   const CommandSpec* spec;

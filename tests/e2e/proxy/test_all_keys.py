@@ -9,8 +9,9 @@ import pytest
 
 import resp
 from conftest import skein_only
-from support import clusters, harness, proxies, quorum, transfers
+from support import clusters, harness, migrations, proxies, quorum, transfers
 from support.proxies import TAGS, MakeNode, connect
+from support.waits import await_that
 
 pytestmark = skein_only
 SLOT = harness.key_slot(TAGS[0])
@@ -78,3 +79,31 @@ def test_keys_that_move_one_by_one_are_counted_once_and_flushed(make_node: MakeN
     assert [node.call("DBSIZE") for node in nodes] == [0] * 4
     proxies.end_key_by_key(source, target, SLOT)
     transfers.await_nothing_pending(nodes)
+
+
+def test_counting_does_not_keep_a_shard_from_giving_away_its_last_slot(make_node: MakeNode) -> None:
+    source, target, entry = nodes = proxies.form(make_node, cluster_allow_replica_migration="no", **proxies.DEFAULTS)
+    migrations.move(source, target, 0, SLOT - 1)
+    migrations.move(source, target, SLOT + 1, 5460)
+    clusters.await_whole(nodes)
+    source.call("SET", TAGS[0], 1)
+    proxies.begin_key_by_key(source, target, SLOT)
+
+    def count(client: resp.Client) -> None:
+        assert client.call("DBSIZE") == 1
+
+    with contextlib.ExitStack() as stack:
+        for _ in range(6):
+            stack.enter_context(repeated(entry, count))
+        await_that(lambda: int(source.info("stats")["proxy_total_parts"]) > 20)
+        proxies.end_key_by_key(source, target, SLOT)
+
+
+def test_reads_that_take_locks_need_no_replicas(make_node: MakeNode) -> None:
+    nodes = proxies.form(make_node, proxy_retry_timeout=2000, **proxies.DEFAULTS)
+    proxies.begin_key_by_key(nodes[0], nodes[1], SLOT)
+    for node in nodes:
+        node.call("CONFIG", "SET", "min-replicas-to-write", 1)
+    with connect(nodes[2], timeout=20) as client:
+        assert client.call("DBSIZE") == 0
+        assert client.pipeline([["WATCH", "a", "c"], ["MULTI"], ["MGET", "a", "c"], ["EXEC"]])[-1] == [[None, None]]

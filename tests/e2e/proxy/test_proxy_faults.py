@@ -25,6 +25,7 @@ def appending(entry: harness.Node, doubts: bool = False) -> Iterator[Callable[[]
     """Pipelines of appends, by commands, transactions and scripts. Yields a function that waits for some more."""
     keys = ["{b}1", "{b}2", "{b}3", "{c}1", "{a}1"]
     sure: dict[str, list[int]] = {key: [] for key in keys}
+    refused: set[int] = set()
     stop, rounds = threading.Event(), [0]
 
     def write() -> None:
@@ -37,7 +38,9 @@ def appending(entry: harness.Node, doubts: bool = False) -> Iterator[Callable[[]
                 replies = iter(client.pipeline([command for request in requests for command in request]))
                 for (key, number), request in zip(writes, requests):
                     reply = [next(replies) for _ in request][-1]
-                    if isinstance(reply, resp.Error):
+                    if doubts and "INDOUBT The command had no effect" in str(reply):
+                        refused.add(number)
+                    elif isinstance(reply, resp.Error):
                         assert doubts and reply.code == "INDOUBT", reply
                     else:
                         sure[key].append(number)
@@ -59,7 +62,7 @@ def appending(entry: harness.Node, doubts: bool = False) -> Iterator[Callable[[]
     with connect(entry) as client:
         for key in keys:
             held = [int(number) for number in client.call("LRANGE", key, 0, -1)]
-            assert held == sorted(set(held)) and set(held) >= set(sure[key])
+            assert held == sorted(set(held)) and set(held) >= set(sure[key]) and refused.isdisjoint(held)
 
 
 @pytest.mark.core

@@ -255,9 +255,9 @@ def test_a_stuck_transaction_stops_only_what_may_use_its_keys(make_node: MakeNod
     stage.halting.start()
     with participant.client() as client:
         assert client.pipeline([["WATCH", neighbor], ["MULTI"], ["SORT", neighbor], ["EXEC"]])[-1] == [[]]
-        assert client.call("EVAL", increment, 1, far, far) == 2
-        assert "A key is locked" in proxies.error_of(client, "EVAL", increment, 1, far, stage.locked)
-        assert "A key is locked" in proxies.error_of(client, "EVAL", "return redis.call('FLUSHDB')", 1, far)
+        assert client.call("EVAL", "#!lua\n" + increment, 1, far, far) == 2
+        assert proxies.error_of(client, "EVAL", increment, 1, far, stage.locked).startswith("TRYAGAIN A key is locked")
+        assert client.call("GET", far + ":id") == b"1"
         assert client.pipeline([["WATCH", stage.locked], ["MULTI"], ["GET", neighbor], ["EXEC"]])[-1].code == "TRYAGAIN"
     thaw(stage.roles["decider"])
     assert read(stage.halting) == [b"1"] * 2
@@ -286,14 +286,43 @@ def test_a_condition_gives_all_keys_one_expiry_and_does_not_outlast_a_key(make_n
             assert not changed or len({client.call("PEXPIRETIME", key) for key in KEYS}) == 1
 
 
-def test_a_failed_watch_makes_the_next_transaction_fail_with_an_error(make_node: MakeNode) -> None:
-    """Libraries take null for a conflict, and some do not report it."""
-    nodes = proxies.form(make_node, proxy_retry_timeout=1, cluster_require_full_coverage="no")
+def test_a_failed_watch_makes_only_its_own_transaction_fail(make_node: MakeNode) -> None:
+    """Libraries take null for a conflict, and some do not report it. They send no UNWATCH after a failed WATCH."""
+    nodes = proxies.form(make_node, proxy_retry_timeout=1000, cluster_require_full_coverage="no")
     nodes[1].kill()
+    write = [["MULTI"], ["INCR", "b"], ["EXEC"]]
     with connect(nodes[0]) as client:
-        assert proxies.error_of(client, "WATCH", "c")
-        first, second = (client.pipeline([["MULTI"], ["INCR", "b"], ["EXEC"]])[-1] for _ in range(2))
-        assert (first.code, second) == ("EXECABORT", [1])
+        await_that(lambda: client.call("SET", "a", 1))
+        assert client.pipeline([["WATCH", "c"], *write])[-1].code == "EXECABORT"
+        assert proxies.error_of(client, "WATCH", "a", "c") and client.pipeline(write)[-1] == [1]
+        client.call("WATCH", "a")
+        assert proxies.error_of(client, "WATCH", "c") and client.pipeline(write)[-1].code == "EXECABORT"
+        assert client.pipeline(write)[-1] == [2]
+
+
+@pytest.mark.parametrize("port, tag", [("port", ""), ("proxy_port", ""), ("proxy_port", "{a}")],
+                         ids=["ordinary-port", "same-shard", "other-shard"])
+def test_a_write_does_not_run_after_its_client_has_given_up(make_node: MakeNode, port: str, tag: str) -> None:
+    stage = Stage(make_node, "decided", [], cluster_require_full_coverage="no")
+    participant, key = stage.roles["participant"], (tag or stage.locked) + "-other"
+    owner, name = harness.owner(stage.nodes, key), b"leaver"
+    with concurrent.futures.ThreadPoolExecutor(1) as threads:
+        stage.begin(threads)
+        stage.roles["decider"].freeze()
+        stage.halting.kill()
+    stage.halting.start()
+    await_that(lambda: owner.call("SET", key, "first"))
+    with resp.Client(participant.port if port == "port" else participant.directives[port], timeout=1) as client:
+        client.call("CLIENT", "SETNAME", name)
+        with pytest.raises(TimeoutError):
+            client.pipeline([["GET", stage.locked], ["SET", key, "old"]])
+    owner.call("SET", key, "new")
+    if not tag:  # That write may have been sent to its owner, and the cancellation takes a moment.
+        await_that(lambda: name not in participant.call("CLIENT", "LIST"))
+    thaw(stage.roles["decider"])
+    assert read(stage.halting) == [b"1"] * 2
+    await_that(lambda: name not in participant.call("CLIENT", "LIST"))
+    assert owner.call("GET", key) == b"new"
 
 
 def test_a_transaction_that_begins_while_its_node_loads_runs_no_command(held: Factory) -> None:

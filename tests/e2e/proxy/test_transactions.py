@@ -14,7 +14,7 @@ import resp
 from conftest import skein_only
 from support import clusters, harness, migrations, proxies, transfers
 from support.proxies import TAGS, MakeNode, connect, error_of
-from support.waits import await_that
+from support.waits import await_that, happens_within
 
 pytestmark = skein_only
 Nodes = list[harness.Node]
@@ -251,14 +251,17 @@ def test_a_pipeline_serves_blocked_clients_after_each_command(nodes: Nodes, queu
 
 @pytest.mark.parametrize("frame", [[], [["MULTI"], ["EXEC"]]], ids=["pipeline", "transaction"])
 def test_a_client_need_not_read_its_replies(nodes: Nodes, frame: list[list[Any]]) -> None:
-    """The first reply makes the client's system reset the connection."""
+    """The first reply makes the client's system reset the connection. On a busy machine, a client can wait for so long
+    that it seems to have given up."""
+    complete = 0
     with connect(nodes[0]) as reader:
         for number in range(20):
             names = [name for row in range(4) for name in keys("%d-%d" % (number, row))]
             with socket.create_connection(("127.0.0.1", nodes[number % 4].directives["proxy_port"])) as leaver:
                 commands = [*frame[:1], *(["SET", name, 1] for name in names), *frame[1:]]
                 leaver.sendall(b"".join(" ".join(map(str, words)).encode() + b"\r\n" for words in commands))
-            await_that(lambda: reader.call("EXISTS", *names) == len(names))
+            complete += happens_within(lambda: reader.call("EXISTS", *names) == len(names), 2)
+    assert complete >= 17
 
 
 @pytest.mark.parametrize("frame", [[], [["MULTI"], ["EXEC"]]], ids=["pipeline", "transaction"])
