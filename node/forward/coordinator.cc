@@ -306,7 +306,7 @@ Coordinator::Next Coordinator::OnExec(Verdict verdict) {
 
 Coordinator::Next Coordinator::OnPrepare(Verdict verdict) {
   if (verdict != Verdict::kOk) return Abort(verdict == Verdict::kInDoubt ? Verdict::kUnavailable : verdict);
-  if (queue_.MustStopWaiting(began_ms_)) return Abort(Verdict::kLocked);
+  if (HasGivenUp(s_.fd, now_ms() - began_ms_)) return Abort(Verdict::kLocked);
   return prepared_ + 1 < layout_.parts().size() ? Prepare() : Decide();
 }
 

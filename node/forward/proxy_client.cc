@@ -1,7 +1,5 @@
 #include "node/forward/proxy_client.h"
 
-#include <sys/ioctl.h>
-
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -18,32 +16,22 @@
 namespace skein::node {
 
 std::optional<Outcome> ProxyClient::Forward(const Prepared& p, Args argv, std::string_view input) {
-  if (queue_.refuses_writes()) [[unlikely]] {
-    if (spanning_ != nullptr || !queue_.empty()) return Await(/*until_empty=*/true);
-    if (rest_of_pipeline_ == 0) queue_.set_in_doubt(false);
+  const bool idle = spanning_ == nullptr && queue_.empty();
+  DoubtfulInput& doubtful = queue_.doubtful_input();
+  if (doubtful.exhausted() || refused_watch_ == RefusedWatch::kReported) [[unlikely]] {
+    if (!idle) return Await(/*until_empty=*/true);
+    if (doubtful.exhausted()) doubtful.End();
+    if (refused_watch_ == RefusedWatch::kReported) Discard();
   }
-  if (refused_watch_ == RefusedWatch::kReported) [[unlikely]] {
-    if (spanning_ != nullptr || !queue_.empty()) return Await(/*until_empty=*/true);
-    Discard();
-  }
-  if (spanning_ == nullptr && queue_.empty()) queue_.BeginWait();
-  const size_t size = p.end - p.begin;
+  if (idle) queue_.BeginWait();
+  const size_t size = p.end - p.begin, buffered = input.size() - size;
   const std::optional<Outcome> outcome = Dispatch(p, argv, input);
   if (outcome == Outcome::kAgain) return outcome;
-  // What has arrived since the doubtful write is no part of its pipeline, unless that ended inside a command.
-  rest_of_pipeline_ = (queue_.refuses_writes() && size <= rest_of_pipeline_ ? rest_of_pipeline_ : input.size()) - size;
-  // A large request is read exactly up to its end.
-  constexpr size_t kLeastReadAlone = size_t{16} << 10;
-  if (rest_of_pipeline_ == 0 && size >= kLeastReadAlone && !queue_.refuses_writes() && HasUnreadInput()) [[unlikely]]
-    rest_of_pipeline_ = 1;
+  if (doubtful.active()) [[unlikely]]
+    doubtful.Consume(s_, size, buffered, context_->loop->now_mono_ms());
   if (refused_watch_ == RefusedWatch::kFirst) [[unlikely]]
-    ReviewRefusedWatch(input.size() - size);
+    ReviewRefusedWatch(buffered);
   return outcome;
-}
-
-bool ProxyClient::HasUnreadInput() const {
-  int bytes = 0;
-  return (s_.tls != nullptr && s_.tls->stream->pending() != 0) || (ioctl(s_.fd, FIONREAD, &bytes) == 0 && bytes > 0);
 }
 
 std::optional<Outcome> ProxyClient::Dispatch(const Prepared& p, Args argv, std::string_view input) {

@@ -76,7 +76,6 @@ class ProxyClient final : public ScheduledRelay {
   };
 
   std::optional<Outcome> Dispatch(const Prepared& p, Args argv, std::string_view input);
-  bool HasUnreadInput() const;
   Command CommandOf(const Prepared& p, Args argv, std::string_view input) const;
   // Switches the client to the new ID of its selected database, which has become whole or sharded.
   Outcome Reselect(uint32_t id);
@@ -149,7 +148,6 @@ class ProxyClient final : public ScheduledRelay {
   RefusedWatch refused_watch_ = RefusedWatch::kNone;
   std::unique_ptr<RemoteSubscribers> remotes_;  // null until the client first needs one
   bool prunes_remotes_ = false;
-  size_t rest_of_pipeline_ = 0;  // the bytes of input that arrived together with the commands so far
 };
 
 }  // namespace skein::node

@@ -102,7 +102,7 @@ Outcome ProxyClient::Watch(const Command& c) {
 }
 
 void ProxyClient::ReviewRefusedWatch(size_t waiting_input) {
-  if (refused_watch_ == RefusedWatch::kFirst && transaction_ == nullptr && waiting_input == 0 && !HasUnreadInput())
+  if (refused_watch_ == RefusedWatch::kFirst && transaction_ == nullptr && waiting_input == 0 && UnreadInput(s_) == 0)
     refused_watch_ = RefusedWatch::kReported;
 }
 

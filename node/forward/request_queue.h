@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "node/config/check.h"
+#include "node/forward/doubtful_input.h"
 #include "node/forward/forward_context.h"
 #include "node/forward/lost_writes.h"
 #include "node/forward/outbound_link.h"
@@ -60,9 +61,10 @@ class RequestQueue {
   void Submit(std::unique_ptr<ReplyPlan> plan = nullptr);
 
   // ---- Writes that must not run: the rest of a pipeline after INDOUBT, and all after the client has given up
-  bool refuses_writes() const { return in_doubt_ || given_up_; }
+  bool refuses_writes() const { return doubtful_.active() || given_up_; }
   std::string WriteRefusal() const;
-  void set_in_doubt(bool yes) { in_doubt_ = yes; }
+  void BeginDoubt() { doubtful_.Begin(s_, context_->loop->now_mono_ms()); }
+  DoubtfulInput& doubtful_input() { return doubtful_; }
   // Call when the client begins to wait, and whenever one of its requests has ended.
   void BeginWait() { waits_since_ms_ = context_->loop->now_mono_ms(); }
   void EndWait();
@@ -189,7 +191,9 @@ class RequestQueue {
   // ---- Failures (request_recovery.cc)
   // If the reply is a refusal, handles it and returns true.
   bool TakeRefusal(const Lane& lane, uint64_t number, std::string_view reply);
-  void NoteDoubt(const RequestPart& part) { in_doubt_ |= part.write && part.kind != RequestPart::Kind::kStep; }
+  void NoteDoubt(const RequestPart& part) {
+    if (part.write && part.kind != RequestPart::Kind::kStep) BeginDoubt();
+  }
   void OnEnd(Lane& lane, ChannelEnd end);
   // Answers the lost writes with INDOUBT, or sleeps until that is allowed.
   void SettleLostWrites();
@@ -228,7 +232,8 @@ class RequestQueue {
   std::unique_ptr<ProxyTracking> tracking_;
 
   bool coordinated_ = false, alone_ = false, awaits_empty_ = false, starved_ = false, counted_as_blocked_ = false;
-  bool in_doubt_ = false, given_up_ = false;
+  DoubtfulInput doubtful_;
+  bool given_up_ = false;
   int64_t waits_since_ms_ = 0;
   std::function<void(std::string_view)> on_reply_;
 

@@ -191,12 +191,13 @@ bool RequestQueue::IsWaitOver(int64_t since_ms) const {
 }
 
 bool RequestQueue::MustStopWaiting(int64_t since_ms) const {
-  const int64_t waited_ms = context_->loop->now_mono_ms() - since_ms;
-  return (context_->loop->draining() && waited_ms > kLeastClientPatienceMs) || HasGivenUp(s_.fd, waited_ms);
+  if (context_->loop->now_mono_ms() - since_ms <= kLeastClientPatienceMs) return false;
+  // Even a client that has never wanted the reply may write a newer value before an outage ends.
+  return context_->loop->draining() || !ConnectionProbe(s_.fd).Connected();
 }
 
 std::string RequestQueue::WriteRefusal() const {
-  if (in_doubt_) return std::string(kPipelineInDoubt) + " an earlier one may have been lost";
+  if (doubtful_.active()) return std::string(kPipelineInDoubt) + " an earlier one may have been lost";
   return "TRYAGAIN The write has not run, because the client closed its connection while it was waiting";
 }
 

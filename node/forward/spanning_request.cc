@@ -145,7 +145,7 @@ void SpanningRequest::Finish(Coordinator::Result result) {
     context_.connections->io().Touch(s_);
   }
   if (result == Coordinator::Result::kInDoubt && coordinator_->error().substr(1).starts_with(kInDoubt))
-    queue_.set_in_doubt(true);
+    queue_.BeginDoubt();
   if (kind_ == Kind::kWatchedTransaction) queue_.EndWatch(/*used=*/done);
   queue_.EndWait();
   coordinator_.reset();

@@ -1,5 +1,7 @@
 #include "node/shards/blocked_clients.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 
 #include <algorithm>
@@ -16,6 +18,17 @@ bool ConnectionProbe::Connected() const {
   pollfd watched{fd_, POLLRDHUP, 0};
   // In this order: once it is closed, the number may be another connection's.
   return poll(&watched, 1, 0) <= 0 && !closed_.load();
+}
+
+bool HasGivenUp(int fd, int64_t waited_ms) {
+  if (waited_ms <= kLeastClientPatienceMs || ConnectionProbe(fd).Connected()) return false;
+  tcp_info info{};
+  socklen_t size = sizeof(info);
+  if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_state != TCP_CLOSE_WAIT) return true;
+  // A timeout ends a silence. A client that closes its sending side right after its requests still wants the replies.
+  constexpr uint32_t kDelayedAckMs = 50;
+  return info.tcpi_last_ack_recv + kDelayedAckMs + info.tcpi_rtt / 1000 <
+         std::min(info.tcpi_last_data_recv, info.tcpi_last_data_sent);
 }
 
 bool ConnectionProbe::Cancel() {

@@ -59,9 +59,7 @@ class ConnectionProbe {
 inline constexpr int64_t kLeastClientPatienceMs = 250;
 // Whether a client has waited for long enough to time out, and has closed its connection. It may have repeated its
 // writes elsewhere, so those that have not started must not run any more.
-inline bool HasGivenUp(int fd, int64_t waited_ms) {
-  return waited_ms > kLeastClientPatienceMs && !ConnectionProbe(fd).Connected();
-}
+bool HasGivenUp(int fd, int64_t waited_ms);
 
 // A blocked command, which runs again when the client wakes, and the destination of its reply.
 struct BlockedClient {

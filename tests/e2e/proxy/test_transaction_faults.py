@@ -6,6 +6,7 @@ import itertools
 import os
 import re
 import signal
+import socket
 from typing import Any
 
 import pytest
@@ -182,6 +183,19 @@ def test_a_pipeline_writes_nothing_after_a_write_that_may_be_lost(make_node: Mak
         assert client.call("RPUSH", "{c}jobs", 1) == 1
 
 
+def test_that_includes_the_writes_that_are_sent_while_the_first_one_waits(make_node: MakeNode) -> None:
+    nodes, jobs = proxies.form(make_node, cluster_require_full_coverage="no"), 1000
+    with connect(nodes[2]) as client:
+        nodes[0].call("CLIENT", "PAUSE", 60000, "WRITE")
+        client.send("SET", "{b}row", 1)
+        proxies.await_blocked(nodes[0])
+        for number in range(jobs):
+            client.send("RPUSH", "{c}jobs", number)
+        nodes[0].kill()
+        assert all(client.raw_reply().startswith(b"-INDOUBT") for _ in range(1 + jobs))
+        assert client.call("RPUSH", "{c}jobs", 1) == 1
+
+
 def test_a_locked_key_does_not_expire(make_node: MakeNode) -> None:
     stage = Stage(make_node, "decided", [], notify_keyspace_events="Ex")
     participant, witness = stage.roles["participant"], stage.locked + "-later"
@@ -323,6 +337,16 @@ def test_a_write_does_not_run_after_its_client_has_given_up(make_node: MakeNode,
     assert read(stage.halting) == [b"1"] * 2
     await_that(lambda: name not in participant.call("CLIENT", "LIST"))
     assert owner.call("GET", key) == b"new"
+
+
+def test_a_client_that_has_only_finished_sending_has_not_given_up(make_node: MakeNode) -> None:
+    nodes = proxies.form(make_node)
+    with connect(nodes[2]) as client:
+        client.call("MSET", "b", 0, "c", 0)
+        nodes[0].call("CLIENT", "PAUSE", 700, "WRITE")
+        client.send_raw(b"INCR b\r\nINCR c\r\n")
+        client.socket.shutdown(socket.SHUT_WR)
+        assert [client.reply(), client.reply()] == [1, 1]
 
 
 def test_a_transaction_that_begins_while_its_node_loads_runs_no_command(held: Factory) -> None:
