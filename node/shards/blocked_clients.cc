@@ -25,10 +25,11 @@ bool HasGivenUp(int fd, int64_t waited_ms) {
   tcp_info info{};
   socklen_t size = sizeof(info);
   if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_state != TCP_CLOSE_WAIT) return true;
-  // A timeout ends a silence. A client that closes its sending side right after its requests still wants the replies.
-  constexpr uint32_t kDelayedAckMs = 50;
+  // A client that closed its sending side before the wait began still wants the replies. It has sent nothing since
+  // then, except to acknowledge them.
+  constexpr int64_t kDelayedAckMs = 50;
   return info.tcpi_last_ack_recv + kDelayedAckMs + info.tcpi_rtt / 1000 <
-         std::min(info.tcpi_last_data_recv, info.tcpi_last_data_sent);
+         std::min<int64_t>(waited_ms, info.tcpi_last_data_sent);
 }
 
 bool ConnectionProbe::Cancel() {

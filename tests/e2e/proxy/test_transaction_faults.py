@@ -317,7 +317,7 @@ def test_a_failed_watch_makes_only_its_own_transaction_fail(make_node: MakeNode)
 @pytest.mark.parametrize("port, tag", [("port", ""), ("proxy_port", ""), ("proxy_port", "{a}")],
                          ids=["ordinary-port", "same-shard", "other-shard"])
 def test_a_write_does_not_run_after_its_client_has_given_up(make_node: MakeNode, port: str, tag: str) -> None:
-    stage = Stage(make_node, "decided", [], cluster_require_full_coverage="no")
+    stage = Stage(make_node, "decided", [], cluster_require_full_coverage="no", proxy_retry_timeout=3600000)
     participant, key = stage.roles["participant"], (tag or stage.locked) + "-other"
     owner, name = harness.owner(stage.nodes, key), b"leaver"
     with concurrent.futures.ThreadPoolExecutor(1) as threads:
@@ -330,6 +330,7 @@ def test_a_write_does_not_run_after_its_client_has_given_up(make_node: MakeNode,
         client.call("CLIENT", "SETNAME", name)
         with pytest.raises(TimeoutError):
             client.pipeline([["GET", stage.locked], ["SET", key, "old"]])
+        client.send("PING")  # A shared connection sends until it is closed, and so does TLS.
     owner.call("SET", key, "new")
     if not tag:  # That write may have been sent to its owner, and the cancellation takes a moment.
         await_that(lambda: name not in participant.call("CLIENT", "LIST"))
