@@ -39,7 +39,7 @@ class Backup {
     // A half-restored cluster would pass for a complete backup, and retention would delete what the restore reads.
     RETURN_IF_ERROR(CheckNoRestore(*cluster_));
     absl::Status status = writer_->Prepare();
-    while (status.ok() && missing_.any()) status = patience.Endure(Attempt(patience));
+    while (status.ok() && missing_.any()) status = patience.Endure(Attempt());
     if (status.ok()) status = CheckNoRestore(*cluster_);
     const std::vector<std::string> names = FileNames();
     if (!status.ok()) {
@@ -76,24 +76,17 @@ class Backup {
   }
 
   // Transactions across shards are whole only if one round saves all slots.
-  absl::Status Attempt(const Patience& patience) {
-    constexpr int kMostWholeRounds = 4;
-    constexpr std::chrono::seconds kLongestTry(60);
+  absl::Status Attempt() {
     RETURN_IF_ERROR(cluster_->Refresh());
     RETURN_IF_ERROR(cluster_->wiped());
     ASSIGN_OR_RETURN(const bool has_transactions, HasSpanningTransactions(*cluster_));
-    if (has_transactions && !in_pieces_ && (whole_rounds_ == kMostWholeRounds || patience.outage() > kLongestTry)) {
-      in_pieces_ = true;
-      output_->Warn(
-          "warning: the shards could not be saved at once, so this backup may have parts of transactions across "
-          "shards. "
-          "Take another when no slots move and no primary fails.");
-    }
-    if (!has_transactions || in_pieces_) return Round(/*at_once=*/false);
+    if (!has_transactions) return Round(/*at_once=*/false);
     StartAgain();
-    if (cluster_->unsettled().any()) return absl::UnavailableError("some slots are being moved");
-    const absl::Status status = Round(/*at_once=*/true);
-    return !status.ok() || missing_.none() ? status : absl::UnavailableError("some slots have moved during the backup");
+    if (cluster_->unsettled().none()) RETURN_IF_ERROR(Round(/*at_once=*/true));
+    if (missing_.none()) return absl::OkStatus();
+    return absl::UnavailableError(
+        "slots are being moved, so transactions across shards would not stay whole; repeat the backup when the "
+        "resharding has ended");
   }
 
   absl::Status PauseAll(std::vector<Job>& jobs) {
@@ -130,7 +123,6 @@ class Backup {
       if (slots.any()) jobs.push_back({primary.address, slots, writer_->FileName(++files_named_), BackupFile()});
     }
     if (at_once) RETURN_IF_ERROR(PauseAll(jobs));
-    whole_rounds_ += at_once ? 1 : 0;
     RunJobs(jobs, at_once ? jobs.size() : std::min(jobs.size(), writer_->max_open_files()));
     const Slots missing_before = missing_;
     absl::Status failure;
@@ -182,8 +174,6 @@ class Backup {
   Slots missing_ = ~Slots();
   BackupManifest manifest_;
   size_t files_named_ = 0;
-  int whole_rounds_ = 0;
-  bool in_pieces_ = false;
   std::atomic<uint64_t> received_ = 0;
   std::atomic<uint64_t> slots_saved_ = 0;
 };

@@ -1,11 +1,15 @@
 """Backups, restores to a time and the change stream keep the parts of a transaction across shards together."""
 
 import collections
+import concurrent.futures
 import hashlib
+import itertools
 import pathlib
 import random
 import re
 import shutil
+import subprocess
+import threading
 
 import pytest
 
@@ -34,6 +38,30 @@ def test_a_backup_has_whole_transactions(make_node: Factory, tmp_path: pathlib.P
     for number in range(5):
         admin("restore", tmp_path / str(number), at(target), "--replace")
         check_whole(target)
+
+
+def test_a_backup_fails_rather_than_divide_transactions(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    """Nearly every attempt finds that a slot has moved, although most slots could be saved."""
+    nodes, stop = proxies.form(make_node, **proxies.DEFAULTS), threading.Event()
+    with proxies.connect(nodes[0]) as client:
+        client.call("MSET", "a", 1, "b", 1, "c", 1)
+
+    def reshard() -> None:
+        for slot in itertools.takewhile(lambda _: not stop.is_set(), range(3000)):
+            proxies.begin_key_by_key(nodes[0], nodes[1], slot)
+            proxies.end_key_by_key(nodes[0], nodes[1], slot)
+
+    with concurrent.futures.ThreadPoolExecutor(1) as threads:
+        moving = threads.submit(reshard)
+        try:
+            done = subprocess.run([harness.admin_binary(), "backup", at(nodes[0]), tmp_path / "first", "--retry-for",
+                                   "4"], capture_output=True, text=True, timeout=120, check=False)
+        finally:
+            stop.set()
+        moving.result()
+    assert "warning" not in done.stderr and (done.returncode == 0) == (tmp_path / "first" / "MANIFEST").exists()
+    assert done.returncode == 0 or "repeat the backup when the resharding has ended" in done.stderr
+    assert "Saved 3 keys" in admin("backup", at(nodes[0]), tmp_path / "second")
 
 
 def test_a_backup_that_stops_delays_transactions_only_briefly(make_node: Factory) -> None:
