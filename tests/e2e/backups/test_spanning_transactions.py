@@ -40,11 +40,12 @@ def test_a_backup_has_whole_transactions(make_node: Factory, tmp_path: pathlib.P
         check_whole(target)
 
 
+@pytest.mark.slow
 def test_a_backup_fails_rather_than_divide_transactions(make_node: Factory, tmp_path: pathlib.Path) -> None:
-    """Nearly every attempt finds that a slot has moved, although most slots could be saved."""
+    """Most attempts find that a slot has moved, although most slots could be saved."""
     nodes, stop = proxies.form(make_node, **proxies.DEFAULTS), threading.Event()
     with proxies.connect(nodes[0]) as client:
-        client.call("MSET", "a", 1, "b", 1, "c", 1)
+        client.call("MSET", "a", 1, "b", random.randbytes(20 << 20), "c", 1)
 
     def reshard() -> None:
         for slot in itertools.takewhile(lambda _: not stop.is_set(), range(3000)):
@@ -54,13 +55,14 @@ def test_a_backup_fails_rather_than_divide_transactions(make_node: Factory, tmp_
     with concurrent.futures.ThreadPoolExecutor(1) as threads:
         moving = threads.submit(reshard)
         try:
-            done = subprocess.run([harness.admin_binary(), "backup", at(nodes[0]), tmp_path / "first", "--retry-for",
-                                   "4"], capture_output=True, text=True, timeout=120, check=False)
+            for place in (tmp_path / str(number) for number in range(3)):
+                done = subprocess.run([harness.admin_binary(), "backup", at(nodes[0]), place, "--retry-for", "12"],
+                                      capture_output=True, text=True, timeout=120, check=False)
+                assert "warning" not in done.stderr and (done.returncode == 0) == (place / "MANIFEST").exists()
+                assert done.returncode == 0 or "repeat the backup when the resharding has ended" in done.stderr
         finally:
             stop.set()
         moving.result()
-    assert "warning" not in done.stderr and (done.returncode == 0) == (tmp_path / "first" / "MANIFEST").exists()
-    assert done.returncode == 0 or "repeat the backup when the resharding has ended" in done.stderr
     assert "Saved 3 keys" in admin("backup", at(nodes[0]), tmp_path / "second")
 
 
