@@ -39,7 +39,7 @@ class Backup {
     // A half-restored cluster would pass for a complete backup, and retention would delete what the restore reads.
     RETURN_IF_ERROR(CheckNoRestore(*cluster_));
     absl::Status status = writer_->Prepare();
-    while (status.ok() && missing_.any()) status = patience.Endure(Attempt());
+    while (status.ok() && !complete_) status = patience.Endure(Attempt());
     if (status.ok()) status = CheckNoRestore(*cluster_);
     const std::vector<std::string> names = FileNames();
     if (!status.ok()) {
@@ -80,10 +80,13 @@ class Backup {
     RETURN_IF_ERROR(cluster_->Refresh());
     RETURN_IF_ERROR(cluster_->wiped());
     ASSIGN_OR_RETURN(const bool has_transactions, HasSpanningTransactions(*cluster_));
-    if (!has_transactions) return Round(/*at_once=*/false);
+    // The first transaction may run between two snapshots, so this question also follows the last round.
+    complete_ = !has_transactions && missing_.none();
+    if (!has_transactions) return complete_ ? absl::OkStatus() : Round(/*at_once=*/false);
     StartAgain();
     if (cluster_->unsettled().none()) RETURN_IF_ERROR(Round(/*at_once=*/true));
-    if (missing_.none()) return absl::OkStatus();
+    complete_ = missing_.none();
+    if (complete_) return absl::OkStatus();
     return absl::UnavailableError(
         "slots are being moved, so transactions across shards would not stay whole; repeat the backup when the "
         "resharding has ended");
@@ -174,6 +177,7 @@ class Backup {
   Slots missing_ = ~Slots();
   BackupManifest manifest_;
   size_t files_named_ = 0;
+  bool complete_ = false;
   std::atomic<uint64_t> received_ = 0;
   std::atomic<uint64_t> slots_saved_ = 0;
 };

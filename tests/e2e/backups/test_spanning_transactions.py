@@ -141,3 +141,19 @@ def test_the_change_stream_labels_the_parts(make_node: Factory) -> None:
     assert {parts: sorted(names) for (_, parts), names in keys.items()} == {3: list("abc"), 2: list("ab"), 1: ["a"]}
     selected = of_type(after(start, nodes[0], "--match", "b"), "change")
     assert [line["parts"] for line in selected] == [3, 2]
+
+
+def test_the_first_transaction_does_not_divide_a_backup(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    """The tool cannot know whether all snapshots had begun before that transaction, so it starts again."""
+    nodes, target = proxies.form(make_node, **proxies.DEFAULTS), standalone(make_node)
+    for node, tag in zip(nodes, proxies.TAGS):
+        node.call("MSET", tag, "old", "{%s}filler" % tag, random.randbytes(4 << 20))
+    with subprocess.Popen([harness.admin_binary(), "backup", at(nodes[0]), "-"], stdout=subprocess.PIPE) as tool:
+        assert tool.stdout is not None
+        beginning = tool.stdout.read(1 << 20)
+        with proxies.connect(nodes[0]) as client:
+            client.call("MSET", "a", "new", "b", "new", "c", "new")
+        stream = beginning + tool.stdout.read()
+    assert tool.returncode == 0
+    subprocess.run([harness.admin_binary(), "restore", "-", at(target)], input=stream, timeout=120, check=True)
+    assert target.call("MGET", "a", "b", "c") == [b"new"] * 3
