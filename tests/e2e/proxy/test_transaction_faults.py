@@ -345,7 +345,7 @@ def test_a_client_that_has_only_finished_sending_has_not_given_up(make_node: Mak
     with connect(nodes[2]) as client:
         client.call("MSET", "b", 0, "c", 0)
         nodes[0].call("CLIENT", "PAUSE", 700, "WRITE")
-        client.send_raw(b"INCR b\r\nINCR c\r\n")
+        client.socket.send(b"INCR b\r\nINCR c\r\n", socket.MSG_MORE)  # It leaves together with the close.
         client.socket.shutdown(socket.SHUT_WR)
         assert [client.reply(), client.reply()] == [1, 1]
 
